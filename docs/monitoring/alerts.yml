@@ -28,8 +28,11 @@ groups:
           description: Run `raftctl status --all`, which prints the exception. Deploy corrected code, or roll back.
 
       - alert: DurableRaftManyGroupsFail
-        # The other metrics name up to 50 groups of a binding.
-        expr: sum by (job, instance, binding) (durable_raft_class_groups_failing) > 50
+        # The other metrics name up to 50 groups of a binding, the critical ones first.
+        expr: |
+          sum by (job, instance, binding) (
+            durable_raft_class_groups_failing{code!~"unconfirmed|node_down|node_lags|one_voter|two_voters"}
+          ) > 50
         for: 2m
         labels: { severity: critical }
         annotations:
@@ -114,7 +117,7 @@ groups:
           description: Run `raftctl backup --group {{ $labels.group }}`, which prints the reason, and check the cron trigger.
 
       - alert: DurableRaftNeedsAttention
-        expr: durable_raft_finding{code=~"calls_failed|node_slow|node_lags|members_changing|one_voter|two_voters|region_shared|node_displaced|versions_differ|maintenance|misconfigured|monitor_down|groups_unchecked"}
+        expr: durable_raft_finding{code=~"calls_failed|unconfirmed|node_slow|node_lags|members_changing|one_voter|two_voters|region_shared|node_displaced|versions_differ|maintenance|misconfigured|monitor_down|groups_unchecked"}
         for: 1h
         labels: { severity: warning }
         annotations:

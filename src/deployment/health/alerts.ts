@@ -101,7 +101,7 @@ function keyOf(findings: readonly Finding[]): string {
 
 /**
  * Returns the groups whose findings differ from those that were last posted. If the monitor could not say which those
- * were, each finding counts as new.
+ * were, each finding counts as new. That a posted finding has become old is no news.
  */
 function changesIn(survey: Survey, announced: ReadonlyMap<string, string>): readonly Change[] {
   const { groups, findings, hasGaps } = survey;
@@ -113,6 +113,9 @@ function changesIn(survey: Survey, announced: ReadonlyMap<string, string>): read
   return [["", findings] as const, ...all, ...ended.map((group) => [group, []] as const)]
     .map(([group, own]) => ({ group, findings: own }))
     .filter((one) => keyOf(one.findings) !== (announced.get(one.group) ?? ""))
+    .filter(
+      (one) => (announced.get(one.group) ?? "") === "" || one.findings.every(({ code }) => code !== "unconfirmed"),
+    )
     .map((one) => ({ ...one, level: worstLevel(one.findings) }));
 }
 

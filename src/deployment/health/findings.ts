@@ -6,7 +6,7 @@
 
 import { isLaterFormat, laterFormat, laterFormatAdvice } from "../../support/bytes/later-format.ts";
 import { almostFullAt, type GroupKind, type MemberSpecification } from "../../node/protocol/calls.ts";
-import { maxReportedTextLength } from "../../node/protocol/registry.ts";
+import { confirmedForMs, maxReportedTextLength } from "../../node/protocol/registry.ts";
 import { estimateRoundTripMs, locationOf } from "../../support/platform/distances.ts";
 import { commandFor } from "../../group/base/group-name.ts";
 import { recoveryOf } from "../../node/protocol/group-id.ts";
@@ -30,6 +30,7 @@ const levels = {
   maintenance: "warning",
   restore_unfinished: "warning",
   calls_failed: "warning",
+  unconfirmed: "warning",
   node_down: "warning",
   node_cut_off: "warning",
   node_slow: "warning",
@@ -149,7 +150,7 @@ export function healthOf(
   const isDisputed = kind === "machine" && findings.some(({ code }) => code === "data_disputed");
   const available = isAvailable(state, unheard) && !isStuck && !isDisputed && !more.includes(halfRestored);
   const health = { level: "ok", available, summary, findings: [] } as const;
-  return withFindings(health, [...findings, ...setupIn(state, name), ...regionsIn(state, plan, name), ...more]);
+  return withFindings(health, [...findings, ...setupIn(state, plan, name), ...regionsIn(state, plan, name), ...more]);
 }
 
 export const halfRestored = finding(
@@ -165,6 +166,17 @@ export function withFindings(health: Health, more: readonly Finding[]): Health {
   const distinct = new Map([...health.findings, ...more].map((one) => [one.text, one]));
   const findings = [...distinct.values()].toSorted((one, other) => rank(one) - rank(other));
   return { ...health, level: worstLevel(findings), summary: findings[0]?.text ?? health.summary, findings };
+}
+
+/** Says the age of findings that may have been cured since. The critical ones among them are then warnings. */
+export function aged(health: Health, ageMs: number, group: string): Health {
+  if (ageMs <= confirmedForMs || health.level === "ok") return health;
+  const findings = health.findings.map((one): Finding => {
+    const text = `${one.text} That was ${formatDuration(ageMs)} ago, and is unconfirmed since.`;
+    const advice = `${commandFor(group, "status")} asks its nodes, and \`raftctl status --all\` those of all such groups.`;
+    return one.level === "critical" ? finding("unconfirmed", [], text, advice) : { ...one, text };
+  });
+  return withFindings({ ...health, available: true, findings: [] }, findings);
 }
 
 /** The number of voters that can fail while the group stays available. */
@@ -352,7 +364,8 @@ function faultsOf(node: NodeState, group: string): Finding[] {
     const advice = `It moves back after a day, if ${node.home_region} is well. To choose its region yourself, use ${commandFor(group, `members replace ${id} --region REGION`)}.`;
     found.push(finding("node_displaced", [node], text, advice));
   }
-  if (lag > muchLag && !isOut(node)) {
+  const staysOut = problem !== undefined && (divergence?.state ?? "rebuilt") === "rebuilt";
+  if ((lag > muchLag || staysOut) && !isOut(node)) {
     const advice = problem === undefined ? "It catches up automatically." : `It can't catch up yet: ${problem}.`;
     found.push(finding("node_lags", [node], `${id} is ${plural(lag, "entry", "entries")} behind.`, advice));
   }
@@ -382,7 +395,7 @@ function storageIn(nodes: readonly NodeState[], advice: string): Finding[] {
   return [finding("store_filling", [], text, advice)];
 }
 
-function setupIn(state: GroupState, group: string): Finding[] {
+function setupIn(state: GroupState, plan: Plan, group: string): Finding[] {
   const found: Finding[] = [];
   if (state.joint) {
     const advice = `It ends by itself once a majority of both the old and the new voters responds. If either majority is permanently lost, ${commandFor(group, "recover")} restarts the group.`;
@@ -391,6 +404,9 @@ function setupIn(state: GroupState, group: string): Finding[] {
   if (votersIn(state).length === 1 && recoveryOf(state.group_id) !== null) {
     const text = "The group has had one voter since its recovery, so it tolerates no failure.";
     found.push(finding("one_voter", [], text, `${commandFor(group, "recover --add REGIONS")} adds voters.`));
+  } else if (votersIn(state).length === 1 && plan.filter(({ role }) => role === "voter").length > 1) {
+    const text = "The group is down to one voter, so it tolerates no failure.";
+    found.push(finding("one_voter", [], text, `${commandFor(group, "members add ID --region REGION")} adds a voter.`));
   }
   if (votersIn(state).length === 2) {
     found.push(finding("two_voters", [], "Two voters tolerate no failure: both are needed.", "Add a third one."));

@@ -7,8 +7,9 @@ import { costOf, usageOf } from "./cost.ts";
 import { emptyStartFindings } from "./empty-start.ts";
 import { type Finding, finding, halfRestored, healthOf } from "./findings.ts";
 import { groupStateOf, isHalfRestored } from "./group-state.ts";
+import { reportAfterMigration } from "./survey-steps.ts";
 import { findUnheardPeers } from "./unheard-peers.ts";
-import { type GroupReport, maxStatusMs, reportGroup } from "../../group/administration/node-status.ts";
+import { type GroupReport, maxStatusMs } from "../../group/administration/node-status.ts";
 import { boundClasses } from "../lookup/classes.ts";
 import type { Env } from "../../support/settings/env.ts";
 import { isBoundName } from "../../group/base/group-name.ts";
@@ -28,7 +29,7 @@ export async function describeGroup(
 ): Promise<{ readonly report: GroupReport; readonly body: object }> {
   const { name, cluster, target } = group;
   const extrasOf = isBoundName(name) ? boundExtras(env, group) : storeExtras(group);
-  const { report, unheard } = await findUnheardPeers(cluster, target, await reportGroup(cluster, target));
+  const { report, unheard } = await findUnheardPeers(cluster, target, await reportAfterMigration(cluster, target));
   const state = groupStateOf(report);
   const { backup, findings } = await extrasOf(report);
   // The cost is hidden from a caller that may read only some keys, because, like the metrics, it covers the requests of

@@ -14,6 +14,7 @@ import {
   type RegistrySummary,
   maxReportedTextLength,
   startSteps,
+  warningCodes,
 } from "../../node/protocol/registry.ts";
 import { formatDuration, plural } from "../../support/format.ts";
 import { Deadline } from "../../support/time/time.ts";
@@ -22,6 +23,7 @@ import { askMonitor, callMonitor } from "../../group/base/monitor.ts";
 import { ClusterClient } from "../../group/client/cluster-client.ts";
 import { type ReplicatedBinding, replicatedBindings } from "../lookup/bindings.ts";
 import {
+  aged,
   type Finding,
   finding,
   type FindingCode,
@@ -96,10 +98,11 @@ async function surveyClass(binding: ReplicatedBinding, deadline: Deadline, due: 
   const call = { kind: "summary", named: maxNamed, due: 0, results } as const;
   const { kind, groups, faults, named } =
     (results.length > 0 ? await askMonitor<RegistrySummary>(binding.env, call) : undefined) ?? first;
+  const listed = named.map((one) => surveyed(binding, one));
   return {
     classes: [{ binding: binding.name, kind, groups, faults }],
-    groups: named.map((one) => surveyed(binding, one)),
-    findings: unnamedFaults(binding, faults, named),
+    groups: listed,
+    findings: unnamedFaults(binding, faults, listed),
     hasGaps: false,
   };
 }
@@ -153,8 +156,12 @@ async function check(
   });
   const isKnown = found.findings.some(({ code }) => code === "start_failed");
   const health = isKnown || remembered.length === 0 ? found : withFindings({ ...found, available: false }, remembered);
+  // Each idle group lacks a node while a region is down, and would not report its return.
+  const isWarning = (code: string): boolean =>
+    code === "node_down" ? fault.code === code : warningCodes.some((one) => one === code);
   const cause = health.findings.find(
-    ({ code, level }) => level === "critical" || (code === "store_nearly_full" && fault.code.startsWith("store_")),
+    ({ code, level }) =>
+      level === "critical" || isWarning(code) || (code === "store_nearly_full" && fault.code.startsWith("store_")),
   );
   if (cause === undefined) return "well";
   const { quiescent, leader } = state;
@@ -171,7 +178,12 @@ function surveyed(binding: ReplicatedBinding, { group, fault }: RegisteredGroup)
   const name = nameOf(binding, group);
   const { atMs, ...seen } = (fault?.seen as Seen | undefined) ?? unseen(name, fault);
   const ageMs = atMs === null ? null : Math.max(0, Date.now() - atMs);
-  return { group: name, binding: binding.name, ageMs, backup: null, cost: null, ...seen };
+  const health = fault ? aged(seen.health, Date.now() - confirmedMsOf(fault), name) : seen.health;
+  return { group: name, binding: binding.name, ageMs, backup: null, cost: null, ...seen, health };
+}
+
+function confirmedMsOf({ confirmedMs, sinceMs, seen }: Fault): number {
+  return Math.max(confirmedMs ?? sinceMs, (seen as Seen | undefined)?.atMs ?? 0);
 }
 
 const suspicions: Readonly<Partial<Record<string, string>>> = {
@@ -181,6 +193,10 @@ const suspicions: Readonly<Partial<Record<string, string>>> = {
   data_disputed: "The data of the nodes differs, and no majority agrees.",
   awaits_restore: halfRestored.text,
   node_paused: "A node has stopped at an entry.",
+  node_down: "A voter does not respond to the leader.",
+  node_lags: "A node has no space for a snapshot, so it can't catch up.",
+  one_voter: "The group is down to one voter, so it tolerates no failure.",
+  two_voters: "Two voters tolerate no failure: both are needed.",
 };
 
 /** The health of a group whose nodes were not asked. */
@@ -206,11 +222,11 @@ function codeOf(code: string): FindingCode {
 function unnamedFaults(
   { name }: ReplicatedBinding,
   faults: RegistrySummary["faults"],
-  named: readonly RegisteredGroup[],
+  named: readonly SurveyedGroup[],
 ): Finding[] {
   return Object.entries(faults).flatMap(([code, count]) => {
-    const listed = named.filter(({ fault }) => fault?.code === code).length;
-    if (count === listed) return [];
+    const listed = named.filter(({ health }) => health.findings.some((one) => one.code === codeOf(code))).length;
+    if (count <= listed) return [];
     const text = `${name} has ${plural(count, "group")} with the finding ${code}, and this report names ${listed}.`;
     return [finding(codeOf(code), [], text, "`raftctl status --all` lists them all.")];
   });

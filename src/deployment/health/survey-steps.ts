@@ -4,7 +4,7 @@ import { Deadline, pause } from "../../support/time/time.ts";
 import type { Target } from "../../group/base/target.ts";
 import { ignoring } from "../../group/base/errors.ts";
 import type { ClusterClient } from "../../group/client/cluster-client.ts";
-import { type GroupReport, reportGroup } from "../../group/administration/node-status.ts";
+import { type GroupReport, hasWorkingMajority, reportGroup } from "../../group/administration/node-status.ts";
 import type { BackupState } from "./backup-age.ts";
 import type { Cost } from "./cost.ts";
 import type { Health } from "./findings.ts";
@@ -60,11 +60,28 @@ export async function askGroups<Result>(
  * Asks the nodes for their statuses. A deploy restarts them, and a survey may itself have created them. The election
  * that follows is no fault, so this waits for it.
  */
-export async function reportAfterStart(cluster: ClusterClient, target: Target): Promise<GroupReport> {
+export function reportAfterStart(cluster: ClusterClient, target: Target): Promise<GroupReport> {
+  return reportAfter(cluster, target, (report, waitedMs) => isMigrating(report) || isStarting(report, waitedMs));
+}
+
+/** The statuses load an idle object. If its code is new, it elects a leader and migrates, which may fail. */
+export function reportAfterMigration(cluster: ClusterClient, target: Target): Promise<GroupReport> {
+  return reportAfter(cluster, target, isMigrating);
+}
+
+async function reportAfter(
+  cluster: ClusterClient,
+  target: Target,
+  isEarly: (report: GroupReport, waitedMs: number) => boolean,
+): Promise<GroupReport> {
   for (const deadline = new Deadline(maxElectionMs); ; await pause(electionPauseMs)) {
     const report = await reportGroup(cluster, target);
-    if (deadline.remainingMs <= 0 || !isStarting(report, maxElectionMs - deadline.remainingMs)) return report;
+    if (deadline.remainingMs <= 0 || !isEarly(report, maxElectionMs - deadline.remainingMs)) return report;
   }
+}
+
+function isMigrating({ newest, statuses }: GroupReport): boolean {
+  return newest?.status.startup?.isMigrating === true && hasWorkingMajority(statuses);
 }
 
 function isStarting({ nodes, statuses, commitIndex }: GroupReport, waitedMs: number): boolean {

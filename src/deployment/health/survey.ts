@@ -29,7 +29,7 @@ import type { BackupNote } from "../../store/backup/archive/outcomes.ts";
 import { backupStateOf, type GroupIdentity, identityOf, planFindings } from "./backup-age.ts";
 import { costOf, type GroupUsage, usageOf } from "./cost.ts";
 import { emptyStartFindings } from "./empty-start.ts";
-import { type Finding, finding, type Health, healthOf, withFindings } from "./findings.ts";
+import { aged, type Finding, finding, type Health, healthOf, withFindings } from "./findings.ts";
 import { groupStateOf } from "./group-state.ts";
 import { askMonitor } from "../../group/base/monitor.ts";
 import { settingFindings } from "./setting-warnings.ts";
@@ -154,12 +154,14 @@ async function surveyStore(
   if (stored !== undefined && written.length + deleted.length > 0) {
     await askMonitor(env, { kind: "write", notes: written, deleted });
   }
+  const skipped = new Set(due.filter((group) => !asked.has(group)));
   const groups = [...names].toSorted().flatMap((group) => {
     const report = asked.has(group) ? asked.get(group) : notes.get(group)?.report;
-    return report === undefined ? [] : [surveyed(env, group, report, stored && (notes.get(group) ?? {}))];
+    if (report === undefined) return [];
+    return [surveyed(env, group, report, stored && (notes.get(group) ?? {}), skipped.has(group))];
   });
   const isOverdue = (group: string): boolean => options.isFresh === true || ageMs(group) > maxWaitMs;
-  const unchecked = due.filter((group) => !asked.has(group) && isOverdue(group)).length;
+  const unchecked = [...skipped].filter(isOverdue).length;
   return {
     groups,
     findings: [
@@ -238,10 +240,17 @@ async function promiseNotices(cluster: ClusterClient, target: Target, report: Gr
   return results.every((result) => result.kind === "answer" && parseJson(result.body) === true);
 }
 
-function surveyed(env: Env, group: string, report: Report, note: BackupNote | undefined): SurveyedGroup {
+function surveyed(
+  env: Env,
+  group: string,
+  report: Report,
+  note: BackupNote | undefined,
+  isSkipped: boolean,
+): SurveyedGroup {
   const { quiescent, leader, nodes, atMs, usage } = report;
   const { backup, findings } = backupStateOf(env, group, report, note);
-  const [health, nowMs] = [withFindings(report.health, findings), Date.now()];
+  const nowMs = Date.now();
+  const health = withFindings(isSkipped ? aged(report.health, nowMs - atMs, group) : report.health, findings);
   return {
     group,
     ageMs: Math.max(0, nowMs - atMs),

@@ -76,7 +76,12 @@ interface ClassHooks {
   readonly failingSchedule?: FailingSchedule | undefined;
 
   /** The first of the `startSteps` of a replicated class that has not succeeded, and its exception if it has failed. */
-  readonly startup?: { readonly step: number; readonly failure?: string; readonly awaitsRestore?: true };
+  readonly startup?: {
+    readonly step: number;
+    readonly failure?: string;
+    readonly awaitsRestore?: true;
+    readonly isMigrating?: boolean;
+  };
 }
 
 /** The answer to a read that has run after its turn. */

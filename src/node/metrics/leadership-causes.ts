@@ -22,6 +22,11 @@ export class LeadershipCauses {
     return this.transfer?.cause;
   }
 
+  /** Whether this instance has won the election of a term. */
+  hasWon(term: number): boolean {
+    return this.elected?.election.term === term;
+  }
+
   roleChanged({ role, term, cause }: RoleChange, nowMs: number): void {
     if (role !== "leader" || cause === undefined) return;
     const { received } = this;

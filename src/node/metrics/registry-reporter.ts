@@ -3,10 +3,12 @@
  *
  * A node can't know whether a caller has reported its group, for example while all nodes were down. So the leader
  * reports the first call that it serves in each instance and each term. That also registers the group, and needs no
- * stored state. A node reports nothing without an event of its own, so an idle group stays asleep.
+ * stored state. A leader that has won an election, or has a warning, reports without a call. A node reports nothing
+ * without an event of its own, so an idle group stays asleep.
  */
 
 import { almostFullAt } from "../protocol/calls.ts";
+import { awaitsImport } from "../protocol/membership.ts";
 import {
   maxReportedTextLength,
   type RegistryReport,
@@ -16,6 +18,7 @@ import {
 } from "../protocol/registry.ts";
 import type { Timers } from "../base/timers.ts";
 import type { Node } from "../node.ts";
+import { heardVoters, warningOf } from "./leader-warnings.ts";
 
 /** While no group of the class has a fault, a busy leader repeats its report only after this time. */
 const renewalMs = 600_000;
@@ -30,7 +33,10 @@ export class RegistryReporter {
   private last = { key: "", dueMs: 0 };
   private unsent: RegistryReport | null = null;
   private isSending = false;
-  private servedStep = 0;
+  private reported: RegistryReport | undefined;
+  private isAwake = false;
+  /** When the group last woke, or this node last followed another, by the node's clock. */
+  private wokeMs = Infinity;
 
   constructor(send: Send, timers: Timers) {
     this.send = send;
@@ -43,17 +49,43 @@ export class RegistryReporter {
    * @param hasServed whether the node has served a call that needs a majority
    */
   observe(node: Node, hasServed: boolean): void {
-    const report = node.driver.isActive ? reportOf(node, hasServed) : null;
+    if (!node.driver.isActive) return;
+    const report = faultOf(node) ?? this.servedReport(node, hasServed);
     if (report === null) return;
+    // The first call of an instance often ends before its farthest peer has responded, which is no news.
+    const key = `${node.driver.raft.term} ${JSON.stringify({ ...report, missesVoter: undefined })}`;
+    if (key !== this.last.key || (Date.now() >= this.last.dueMs && (hasServed || !isWell(report)))) {
+      this.report(report, key);
+    }
+  }
+
+  /** A group that a timer or an election has woken can be idle again before its next alarm. */
+  turnEnded(node: Node): void {
+    const { raft } = node.driver;
+    if (!this.isAwake || raft.role !== "leader") this.wokeMs = node.nowMs();
+    if (this.isAwake && raft.quiescent) queueMicrotask(() => this.observe(node, false));
+    this.isAwake = !raft.quiescent;
+  }
+
+  private servedReport(node: Node, hasServed: boolean): RegistryReport | null {
+    const { raft, machine } = node.driver;
+    if (raft.role !== "leader") return null;
+    const reached = machine.startup?.step ?? startSteps.running;
+    // A command follows a call that has found the tables behind.
+    if (reached === startSteps.tables) return null;
+    const heard = heardVoters(node);
+    const isStillDown = heard !== "all" && this.reported?.state === "served" && this.reported.warning === "node_down";
+    const warning = isStillDown ? "node_down" : warningOf(node, this.wokeMs);
+    const hasNews = warning !== undefined || !isWell(this.reported) || node.events.causes.hasWon(raft.term);
+    if (!hasServed && (!hasNews || heard === "minority")) return null;
     // A class drops its instance after some calls, which is no news.
-    const isRepeated = report.state === "served" && report.step < this.servedStep;
-    this.servedStep = report.state !== "served" ? 0 : Math.max(this.servedStep, report.step);
-    if (isRepeated) return;
-    const key = `${node.driver.raft.term} ${JSON.stringify(report)}`;
-    if (key !== this.last.key || Date.now() >= this.last.dueMs) this.report(report, key);
+    const step = Math.max(reached, this.reported?.state === "served" ? this.reported.step : 0);
+    const { group } = node.stored.identity;
+    return { group, state: "served", step, kind: node.kind, warning, missesVoter: heard !== "all" };
   }
 
   report(report: RegistryReport, key = ""): void {
+    this.reported = report;
     this.last = { key, dueMs: Date.now() + repeatReportMs };
     this.unsent = report;
     if (!this.isSending) void this.sendAll();
@@ -68,7 +100,7 @@ export class RegistryReporter {
       if (report !== this.unsent) continue;
       if (hasFaults === false && report.state === "served") this.last.dueMs = Date.now() + renewalMs;
       // A timer keeps the object in memory. A health check can do without a lost success, but not without a lost fault.
-      const pausesMs = report.state === "served" ? reportPausesMs.slice(0, 1) : reportPausesMs;
+      const pausesMs = isWell(report) ? reportPausesMs.slice(0, 1) : reportPausesMs;
       const pauseMs = hasFaults === undefined ? pausesMs[failures++] : undefined;
       if (pauseMs === undefined) this.unsent = null;
       else await new Promise<void>((resolve) => void this.timers.start(resolve, pauseMs));
@@ -77,19 +109,23 @@ export class RegistryReporter {
   }
 }
 
-function reportOf(node: Node, hasServed: boolean): RegistryReport | null {
+function isWell(report: RegistryReport | undefined): boolean {
+  return report === undefined || (report.state === "served" && report.warning === undefined);
+}
+
+function faultOf(node: Node): RegistryReport | null {
   const { group } = node.stored.identity;
   const { raft, machine, replica } = node.driver;
   if (replica.divergence?.state === "disputed") return { group, state: "suspect", code: "data_disputed" };
   if (node.isPaused) return { group, state: "suspect", code: "node_paused" };
   if (raft.role !== "leader") return null;
   const { step = startSteps.running, failure, awaitsRestore } = machine.startup ?? {};
-  if (awaitsRestore) return { group, state: "suspect", code: "awaits_restore" };
+  if (awaitsRestore || awaitsImport(node.membership.settings)) {
+    return { group, state: "suspect", code: "awaits_restore" };
+  }
   if (failure !== undefined) {
     return { group, state: "start_failed", step, text: failure.slice(0, maxReportedTextLength) };
   }
   const { bytes, limit } = node.storeSize;
-  if (bytes > almostFullAt * limit) return { group, state: "suspect", code: "store_full" };
-  // A command follows a call that has found the tables behind.
-  return hasServed && step > startSteps.tables ? { group, state: "served", step, kind: node.kind } : null;
+  return bytes > almostFullAt * limit ? { group, state: "suspect", code: "store_full" } : null;
 }

@@ -1,20 +1,29 @@
 /** The storage of a class's registry: one row for each group, with its fault if it has one. */
 
 import type { GroupKind } from "../protocol/calls.ts";
-import type {
-  CheckResult,
-  ClassDescription,
-  Fault,
-  RegisteredGroup,
-  RegistryCall,
-  RegistryReport,
-  RegistrySummary,
+import {
+  type CheckResult,
+  type ClassDescription,
+  confirmedForMs,
+  type Fault,
+  type RegisteredGroup,
+  type RegistryCall,
+  type RegistryReport,
+  type RegistrySummary,
+  warningCodes,
 } from "../protocol/registry.ts";
 import type { Sql } from "../../support/sql/sql.ts";
 
 /** A registry announces itself again after this time, in case the monitor of `RAFT_NODE` is new or has lost its storage. */
 const announceEveryMs = 3_600_000;
 const announcedPrefix = "class ";
+/** Each check asks again up to so many groups that an earlier one has found unwell, so that their findings stay confirmed. */
+const maxWatched = 4;
+
+const isWarning = `fault ->> 'code' IN ('${warningCodes.join("', '")}')`;
+/** Takes the present time as `?1`. */
+const isUnconfirmed = `NOT ${isWarning} AND coalesce(fault ->> 'confirmedMs', 0) < ?1 - ${confirmedForMs}`;
+const oldestFirst = "fault ->> 'sinceMs', name";
 
 export class RegistryStore {
   private readonly sql: Sql;
@@ -34,7 +43,7 @@ export class RegistryStore {
     switch (call?.kind) {
       case "reports":
         for (const report of call.reports) this.add(report);
-        return this.sql.exec("SELECT 1 FROM registry_faults LIMIT 1").toArray().length > 0;
+        return this.sql.exec(`SELECT 1 FROM registry_faults WHERE NOT ${isWarning} LIMIT 1`).toArray().length > 0;
       case "describe":
         return this.describe();
       case "announce":
@@ -77,20 +86,25 @@ export class RegistryStore {
     const isNew = this.sql.exec("INSERT OR IGNORE INTO registry_groups VALUES (?) RETURNING 1", group).toArray();
     if (isNew.length > 0) this.setFact("groups", this.fact("groups") + 1);
     const known = this.faultOf(group);
+    const common = { confirmedMs: Date.now(), reports: (known?.reports ?? 0) + 1 };
     if (report.state === "served") {
-      if (known !== undefined && report.step > (known.step ?? -1)) this.endFault(group);
-      return;
+      const { step, warning, missesVoter } = report;
+      const code = missesVoter === true && known?.code === "node_down" ? known.code : warning;
+      if (step <= (known?.step ?? -1)) return;
+      if (code === undefined) return this.endFault(group);
+      return this.setFault(group, { code, sinceMs: Date.now(), ...(known?.code === code && known), ...common });
     }
-    const common = { sinceMs: known?.sinceMs ?? Date.now(), reports: (known?.reports ?? 0) + 1 };
-    if (report.state === "suspect") return this.setFault(group, { code: report.code, ...known, ...common });
-    this.setFault(group, { code: report.state, step: report.step, text: report.text, ...common });
+    const earlier = warningCodes.some((code) => code === known?.code) ? undefined : known;
+    const sinceMs = earlier?.sinceMs ?? Date.now();
+    if (report.state === "suspect") return this.setFault(group, { code: report.code, ...earlier, sinceMs, ...common });
+    this.setFault(group, { code: report.state, step: report.step, text: report.text, sinceMs, ...common });
   }
 
   private checked({ group, reports, outcome }: CheckResult): void {
     const known = this.faultOf(group);
     if (known === undefined) return;
     this.sql.exec("UPDATE registry_faults SET checked_ms = ? WHERE name = ?", Date.now(), group);
-    if (typeof outcome === "object") this.setFault(group, { ...known, ...outcome });
+    if (typeof outcome === "object") this.setFault(group, { ...known, ...outcome, confirmedMs: Date.now() });
     if (known.reports !== reports) return;
     if (outcome === "deleted") this.remove(group);
     if (outcome === "well") this.endFault(group);
@@ -98,18 +112,28 @@ export class RegistryStore {
 
   private summary(named: number, due: number): RegistrySummary {
     const counts = this.sql.exec<{ code: string; count: number }>(
-      "SELECT fault ->> 'code' AS code, count(*) AS count FROM registry_faults GROUP BY 1",
+      `SELECT iif(${isUnconfirmed}, 'unconfirmed', fault ->> 'code') AS code, count(*) AS count
+        FROM registry_faults GROUP BY 1`,
+      Date.now(),
     );
     const faults = Object.fromEntries(Array.from(counts, ({ code, count }) => [code, count]));
-    const unwell = this.select("SELECT * FROM registry_faults ORDER BY fault ->> 'sinceMs', name LIMIT ?", named);
+    const urgentFirst = `${isUnconfirmed}, ${isWarning}, ${oldestFirst}`;
+    const unwell = this.select(`SELECT * FROM registry_faults ORDER BY ${urgentFirst} LIMIT ?2`, Date.now(), named);
     const others = `SELECT * FROM ${allGroups} WHERE fault IS NULL ORDER BY name LIMIT ?`;
     return {
       kind: this.kind,
       groups: this.fact("groups"),
       faults,
       named: [...unwell, ...this.select(others, named - unwell.length)],
-      due: this.select("SELECT * FROM registry_faults ORDER BY checked_ms, fault ->> 'sinceMs', name LIMIT ?", due),
+      due: due === 0 ? [] : this.due(due),
     };
+  }
+
+  private due(count: number): RegisteredGroup[] {
+    const watched = `SELECT name FROM registry_faults WHERE checked_ms > 0 AND NOT ${isWarning}
+      ORDER BY ${oldestFirst} LIMIT ${maxWatched}`;
+    const order = `name NOT IN (${watched}), checked_ms, ${isWarning}, ${oldestFirst}`;
+    return this.select(`SELECT * FROM registry_faults ORDER BY ${order} LIMIT ?`, count);
   }
 
   private select(statement: string, ...values: (string | number)[]): RegisteredGroup[] {

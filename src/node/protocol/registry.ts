@@ -19,6 +19,12 @@ export const repeatReportMs = 30_000;
 /** The pauses between the attempts of a report. They end before the platform ends work that outlasts a response. */
 export const reportPausesMs = [2000, 5000, 10_000] as const;
 export const reportTimeoutMs = 2000;
+/** A fault that no report or check has confirmed for this long may have been cured. */
+export const confirmedForMs = 60_000;
+
+/** The findings of a group that serves all the same. A call that succeeds does not end them. */
+export const warningCodes = ["node_down", "node_lags", "one_voter", "two_voters"] as const;
+export type WarningCode = (typeof warningCodes)[number];
 
 export type FaultCode =
   | "start_failed"
@@ -30,8 +36,15 @@ export type FaultCode =
   | "calls_failed";
 
 export type RegistryReport = { readonly group: string } & (
-  | /** A leader has served a call. That ends each fault, except a failure of this step or a later one. */
-    { readonly state: "served"; readonly step: number; readonly kind: GroupKind }
+  | /** A leader has a majority. That ends each other fault, except a failure of this step or a later one. */
+    {
+      readonly state: "served";
+      readonly step: number;
+      readonly kind: GroupKind;
+      readonly warning?: WarningCode | undefined;
+      /** The leader has not heard each voter lately, so this report does not end `node_down`. */
+      readonly missesVoter?: boolean;
+    }
   /** The leader knows why its class does not start. */
   | { readonly state: "start_failed"; readonly step: number; readonly text: string }
   /** A health check asks the group's nodes before it relies on this. */
@@ -43,6 +56,8 @@ export interface Fault {
   /** The code of a finding. */
   readonly code: string;
   readonly sinceMs: number;
+  /** When it was last reported, or found by a check. Release 0.10.0 does not store it. */
+  readonly confirmedMs?: number;
   /** Changes with each report, so that a check does not end a fault that was reported after it began. */
   readonly reports: number;
   /** For a class that does not start, the step and its exception. */
@@ -60,11 +75,11 @@ export interface RegisteredGroup {
 export interface RegistrySummary {
   readonly kind: GroupKind;
   readonly groups: number;
-  /** The number of groups with a fault, by its code. */
+  /** The number of groups with a fault, by its code. An old fault that is no warning counts as `unconfirmed`. */
   readonly faults: Readonly<Record<string, number>>;
-  /** Those whose faults are the oldest, and then others by name. */
+  /** Those with a fault, the urgent and old ones first, and then others by name. */
   readonly named: readonly RegisteredGroup[];
-  /** The groups with a fault whose last check is the oldest. */
+  /** The groups whose nodes a check should ask. */
   readonly due: readonly RegisteredGroup[];
 }
 
@@ -81,7 +96,7 @@ export interface CheckResult {
 }
 
 export type RegistryCall =
-  /** Returns whether any group has a fault. */
+  /** Returns whether any group has a fault that a successful call would end. */
   | { readonly kind: "reports"; readonly reports: readonly RegistryReport[] }
   /** Returns a `ClassDescription`. Each object of the class knows the `kind`, and answers this call without a node. */
   | { readonly kind: "describe" }

@@ -1,4 +1,4 @@
-/** A Worker without the store and without a bucket, whose books are replicated objects or state machines. */
+/** A Worker without a bucket, whose books are replicated objects, state machines or groups of the store. */
 
 import { createApp } from "../../../src/deployment/app.ts";
 import type { DeploymentHealth, RegisteredGroupPage } from "../../../src/client/index.ts";
@@ -7,13 +7,14 @@ import { exactlyOnce, raftGroup, replicas, Replicated } from "../../../src/index
 import { scheduled } from "../../../src/deployment/scheduled.ts";
 import { Invocation } from "../../system/invocation.ts";
 import { Actor } from "../../system/timeline.ts";
+import { KeyValueNode } from "../../../src/store/node.ts";
 import { encode, type NodeClass, nodeClassOf } from "../machines/scene.ts";
 import { placesOf } from "../map.ts";
 import { usualSettings, World } from "../world.ts";
 
 export const registry = "_system/_monitor";
-export type Kind = "object" | "machine";
-export type Release = "sound" | "failing migration" | "failing setup" | "failing apply";
+export type Kind = "object" | "machine" | "store";
+export type Release = "sound" | "failing migration" | "failing setup" | "failing apply" | "failing work";
 
 function bookClass(release: Release) {
   return class Book extends Replicated {
@@ -34,12 +35,25 @@ function bookClass(release: Release) {
 
     place(text: string): void {
       if (text === "invalid") throw new Error("This order is invalid.");
-      this.sql.exec("INSERT INTO orders VALUES (?)", text);
+      if (text === "schedule") this.schedule(1000, "remind");
+      if (text === "alarm") void this.ctx.storage.setAlarm(Date.now() + 1000);
+      if (text === "effect") this.after({ fetch: "https://pay.invalid/charges", method: "POST" });
+      if (text === "clear") this.sql.exec("DELETE FROM orders");
+      else this.sql.exec("INSERT INTO orders VALUES (?)", text);
+    }
+
+    remind(): void {
+      if (release === "failing work") throw new Error("The reminder has no address.");
+    }
+
+    override alarm(): void {
+      this.remind();
     }
   };
 }
 
 function codeOf(kind: Kind, release: Release): NodeClass {
+  if (kind === "store") return KeyValueNode;
   if (kind === "object") return bookClass(release) as never;
   return nodeClassOf((sql) => {
     sql.exec("CREATE TABLE IF NOT EXISTS orders (id INTEGER PRIMARY KEY, text)");
@@ -47,7 +61,8 @@ function codeOf(kind: Kind, release: Release): NodeClass {
     const place = (index: number, text: string): Uint8Array => {
       if (text === "invalid") throw new Error("This order is invalid.");
       if (text === "poison" && release === "failing apply") sql.exec("SELECT 'poison'");
-      sql.exec("INSERT INTO orders VALUES (?, ?)", index, text);
+      if (text === "clear") sql.exec("DELETE FROM orders");
+      else sql.exec("INSERT INTO orders VALUES (?, ?)", index, text);
       return encode("");
     };
     return exactlyOnce(sql, {
@@ -72,7 +87,7 @@ export class Books extends World {
   constructor(kind: Kind, { seed = 1, vars = {}, binding = "BOOK", mayDiffer = false } = {}) {
     super({ ...usualSettings, seed, nodeClass: codeOf(kind, "sound"), vars, mayDiffer });
     this.timeline.isTracing = false;
-    [this.kind, this.bindingName] = [kind, binding];
+    [this.kind, this.bindingName] = [kind, kind === "store" ? "RAFT_NODE" : binding];
   }
 
   override envOf(from: string): Env {
@@ -97,6 +112,12 @@ export class Books extends World {
 
   /** Returns whether the call has succeeded. */
   place(name: string, text = "order"): Promise<boolean> {
+    if (this.kind === "store") {
+      const key = `order-${this.random.next()}`;
+      const [path, init] =
+        text === "clear" ? ["?prefix=o", { method: "DELETE" }] : [`/${key}`, { method: "PUT", body: text }];
+      return this.get(`/v1/groups/${name}/kv${path}`, init).then(({ status }) => status < 300);
+    }
     return this.request((env, books): Promise<unknown> => {
       if (this.kind === "machine") return raftGroup(books, name, { env }).propose(text);
       type Book = InstanceType<ReturnType<typeof bookClass>>;

@@ -79,9 +79,10 @@ const swap = { changes: [{ promote: "n4" }, { remove: "n3" }] };
 /** With `writesMs`, the finding needs traffic, and must show after at most so much of it. Others show in an idle group too. */
 type Scene = readonly [cause: (world: World) => unknown, writesMs?: number];
 
-/** Only objects and state machines have these two, which registry.test.ts stages. */
-type StoreCode = Exclude<FindingCode, "start_failed" | "calls_failed">;
-const storeCodes = findingCodes.filter((code) => code !== "start_failed" && code !== "calls_failed");
+/** registry.test.ts and truth.test.ts stage these, with objects and state machines. */
+const otherCodes = ["start_failed", "calls_failed", "unconfirmed"] as const;
+type StoreCode = Exclude<FindingCode, (typeof otherCodes)[number]>;
+const storeCodes = findingCodes.filter((code): code is StoreCode => !otherCodes.some((other) => other === code));
 
 const scenes: Readonly<Record<StoreCode, Scene>> = {
   later_format: [

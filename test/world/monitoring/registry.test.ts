@@ -10,7 +10,7 @@ import { Random } from "../../sim/random.ts";
 import { PlainNamespace } from "../fleet/plain-objects.ts";
 import { monitored } from "../monitored.ts";
 import { hour, minute, play } from "../world.ts";
-import { Books, type Kind, registry } from "./books.ts";
+import { Books, registry } from "./books.ts";
 
 const kinds = ["object", "machine"] as const;
 const ids = ["n1", "n2", "n3"];
@@ -312,7 +312,7 @@ test("with a state machine as RAFT_NODE, health, readyz and the trigger create n
     for (const group of ["_system", "default", "mistyped"]) expect(books.holders(group)).toEqual([]);
   }));
 
-test.for<Kind>([...kinds])("the webhook gets each change of a group of kind %s once", (kind) =>
+test.for(kinds)("the webhook gets each change of a group of kind %s once", (kind) =>
   play(new Books(kind, { vars: { RAFT_ALERT_WEBHOOK: "https://hooks.invalid/1" } }), async (books) => {
     const posts: string[] = [];
     using _ = vi.spyOn(globalThis, "fetch").mockImplementation((_url, init) => {

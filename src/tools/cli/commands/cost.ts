@@ -89,8 +89,9 @@ async function printAll(command: Command): Promise<void> {
     if (amounts.some((row) => row.length === 1)) output.note(`${noForecast} Groups with less are left out of it.`);
   }
   const unknown = groups.filter(({ cost }) => cost === null).length;
-  if (unknown > 0)
+  if (unknown > 0) {
     output.note(`The sum leaves out ${plural(unknown, "group")} whose nodes have not responded.`, "yellow");
+  }
   if (gap !== undefined) output.note(`The sum may leave out groups. ${gap}`, "yellow");
   for (const { code, text } of findings) if (code === "groups_unchecked") output.note(text, "yellow");
 }
