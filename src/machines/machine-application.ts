@@ -14,6 +14,7 @@ import { BucketRegistrar } from "../node/registry/registrar.ts";
 import type { Identity, NodeName } from "../node/storage/storage.ts";
 import type { Sql } from "../support/sql/sql.ts";
 import { ExportCalls } from "./calls/export-calls.ts";
+import { MemberReturn } from "./calls/member-return.ts";
 import { RescueCalls } from "./calls/rescue-calls.ts";
 import { Undoing, type UndoingHost } from "./failures/undoing.ts";
 import { MachineGuard } from "./guard/machine-guard.ts";
@@ -32,6 +33,7 @@ export class MachineApplication implements Application {
   private guard: MachineGuard | undefined;
   /** The parts of the node that was built last. A Worker without a bucket for backups has no notices. */
   private notices: BackupNotices | undefined;
+  private memberReturn: MemberReturn | undefined;
   private undoing: Undoing | undefined;
   /** The kinds of slips that this instance has logged. */
   private readonly logged = new Set<"write" | "message">();
@@ -41,7 +43,12 @@ export class MachineApplication implements Application {
     this.host = host;
     this.create = create;
     const notices = (): BackupNotices | undefined => this.notices;
-    this.exports = new ExportCalls(lifecycle, (work) => ctx.storage.transactionSync(work), notices);
+    this.exports = new ExportCalls(
+      lifecycle,
+      (work) => ctx.storage.transactionSync(work),
+      notices,
+      () => this.memberReturn,
+    );
     this.rescues = new RescueCalls({ ...host, notices, openSnapshots: () => this.snapshotsOver(ctx.storage.sql) });
   }
 
@@ -72,7 +79,15 @@ export class MachineApplication implements Application {
       failuresOf: (identity) => (this.undoing = new Undoing(this.undoingHost(identity, renew))),
       partsOf: (built) => {
         const notices = (this.notices = this.noticesOf(built));
-        return { turnEnded: () => notices?.review() };
+        const memberReturn = (this.memberReturn = new MemberReturn(
+          built,
+          this.host.lifecycle.tables.open().membership,
+        ));
+        const turnEnded = (): void => {
+          notices?.review();
+          memberReturn.review();
+        };
+        return { turnEnded };
       },
     };
   }

@@ -153,7 +153,7 @@ const ofAdmin: Table<RaftAdmin> = {
   usage: [[undefined], call],
   listGroups: [[], { ...paging, status: true, name: "default", deleted: true }],
   getGroup: [["default"], call],
-  putGroup: [["new._p1.0", {}], { ...call, recreate: true, partitioned: true }],
+  putGroup: [["new._p1.0", {}], { ...call, recreate: true, closed: true, partitioned: true }],
   deleteGroup: [["old"], { ...write, epoch: 1 }],
   status: [[], call],
   health: [[], { ...call, fresh: true }],

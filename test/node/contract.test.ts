@@ -17,6 +17,7 @@ test("only the hooks of the package's own state machines are hidden from users",
     | "readMethods"
     | "keepsResults"
     | "unseenRefusal"
+    | "awaitRows"
     | "failingSchedule"
     | "queryOrWait"
     | "startup";

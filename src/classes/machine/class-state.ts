@@ -182,6 +182,11 @@ export class ClassState {
     return this.version === 0 || ((this.isOld || this.isErased) && this.failure === null);
   }
 
+  /** Whether a restore has created the object, and has not brought its tables yet. */
+  get awaitsTables(): boolean {
+    return this.version === 0 && isHalfRestored(this.host.partTables);
+  }
+
   /**
    * Creates the tables, or migrates them to the version of the class. Returns null if they have that version, or if the
    * migration fails. Call it in a transaction that is undone.
@@ -197,7 +202,9 @@ export class ClassState {
     const to = Math.max(this.version, this.host.object.version);
     const isCurrent =
       to === this.version && !this.hasLeftovers && !this.isErased && !(isRestored && this.setupMigrates);
-    if (isCurrent || this.failure !== null || isHalfRestored(partTables)) return null;
+    // A wrapped class gets its first version without running any code, and the pages of a restore need it.
+    const isBlocked = isHalfRestored(partTables) && !(this.version === 0 && this.host.object.isWrapped === true);
+    if (isCurrent || this.failure !== null || isBlocked) return null;
     instances.drop("migration");
     instances.isAhead = true;
     let record: MigrationRecord | null =

@@ -43,7 +43,7 @@ import type { RowCapture } from "../tables/row-capture.ts";
 import { answerIn, type BudgetedEntry, withoutEntry } from "../../node/turn/preparation.ts";
 import { isUse } from "../transfer/occupancy.ts";
 import { outlineOf, type Redefinition, tablesMethod } from "../transfer/redefinition.ts";
-import { importMethod } from "../transfer/table-import.ts";
+import { halfRestored, importMethod } from "../transfer/table-import.ts";
 
 /**
  * A batch ends when its entries, and the calls of bindings that wait for them, have about this many bytes. A single
@@ -339,7 +339,10 @@ export class CommandPreparer {
     const { state } = this.host;
     const isTimer = !isCall(command) && decodeCommand(command)?.kind === "timer";
     const refusal =
-      this.host.object.validationError() ?? this.awaitName(command) ?? this.host.firstUse.refusalOf(command);
+      this.host.object.validationError() ??
+      (state.awaitsTables && (isTimer || isUse(decodeCommand(command))) ? halfRestored() : null) ??
+      this.awaitName(command) ??
+      this.host.firstUse.refusalOf(command);
     if (refusal === null && methodOfCall(command) === tablesMethod) return yield* this.changeTables(command, next);
     const migration = refusal === null ? yield* this.migrate(command, next) : null;
     const error = refusal ?? (state.failure !== null && isOfBackups(command) ? null : state.failure);

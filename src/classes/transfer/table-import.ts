@@ -163,6 +163,11 @@ export function createImports(sql: Sql): void {
   );
 }
 
+/** Marks an empty object as half restored, with a number below that of any restore. */
+export function awaitRows(sql: Sql): void {
+  sql.exec("INSERT OR REPLACE INTO replicated_imports VALUES (1, -1)");
+}
+
 export const halfRestoredText =
   "A restore of this object is under way or was interrupted. Calls fail until $admin.restore() has succeeded.";
 

@@ -2,6 +2,7 @@
 
 import { internalPath, type MemberSpecification, type NodeStatus, type Refusal } from "../../node/protocol/calls.ts";
 import {
+  additionOf,
   type ChangeRequest,
   epochOf,
   type Founding,
@@ -117,12 +118,12 @@ function nextChanges(
   mode: "add" | "replace" | "force",
 ): readonly RequestedChange[] | null {
   const presentOf = (id: string): NodeStatus["members"][number] | undefined => members.find((one) => one.id === id);
-  const added = wanted.flatMap(({ id, role, locationHint }): RequestedChange[] => {
+  const added = wanted.flatMap((member): RequestedChange[] => {
+    const { id, role } = member;
     const present = presentOf(id);
     if (present?.role === role || present?.promoting === true) return [];
     if (present !== undefined) return [{ action: role === "voter" ? "promote" : "demote", id }];
-    const promote = role === "voter" && mode !== "add";
-    return [{ action: "add", id, role, promote, ...(locationHint !== undefined && { locationHint }) }];
+    return [additionOf(member, mode !== "add")];
   });
   if (added.length > 0) return added;
   if (wanted.some(({ id }) => presentOf(id)?.promoting === true)) return [];

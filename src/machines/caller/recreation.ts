@@ -97,7 +97,7 @@ async function recreate(target: Target, { ids, members, newest }: InspectedGroup
     const missed = await tellNodes(cluster, within(target, silenceMs), ids, internalPath.delete, { epoch });
     requireResponses(missed.filter((id) => members.some((member) => member.id === id)));
   });
-  await persist(target, () => createUnlisted(cluster, target, true));
+  await persist(target, () => createUnlisted(cluster, target, { awaitsImport: true }));
   const former = (newest?.members ?? []).map(({ promoting, ...member }): MemberSpecification => ({
     ...member,
     role: promoting ? "voter" : member.role,

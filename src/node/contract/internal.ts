@@ -75,6 +75,9 @@ interface ClassHooks {
   /** Shown in a node's status. */
   readonly failingSchedule?: FailingSchedule | undefined;
 
+  /** Called on each founder of a replicated object that a restore creates. It then refuses calls until it has its rows. */
+  awaitRows?(): void;
+
   /** The first of the `startSteps` of a replicated class that has not succeeded, and its exception if it has failed. */
   readonly startup?: {
     readonly step: number;

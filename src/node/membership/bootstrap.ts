@@ -124,20 +124,19 @@ export interface ExistingNode {
 export function found(
   { storage, membership, machine }: Survivor,
   name: NodeName,
-  { epoch, founding, awaitsImport }: FoundRequest & { readonly founding: Founding },
+  { epoch, founding, awaitsImport, awaitsRows, awaitsKeys }: FoundRequest & { readonly founding: Founding },
 ): void {
   const configuration = simpleConfiguration(founding.voters, founding.learners);
   const [index, term] = [startIndexOf(founding), 1];
   storage.create(newIdentity(name, foundedGroupId(name.group, epoch, founding)), configuration);
-  const attributes =
-    awaitsImport === true
-      ? { [wholeGroup]: groupAttributesWith(configuration, undefined, { awaitsImport }) }
-      : undefined;
+  const marks = awaitsImport === true ? { awaitsImport } : awaitsKeys === true && { closed: 1, awaitsPrefix: 1 };
+  const attributes = marks && { [wholeGroup]: groupAttributesWith(configuration, undefined, marks) };
   storage.restore({ index, term, timeMs: 0, configuration: { ...configuration, ...(attributes && { attributes }) } });
   storage.saveHardState({ term, vote: null });
   membership.create(false, configuration);
   membership.saveRecovery({ made: null, untold: [] });
   machine.recreated?.(index);
+  if (awaitsRows === true) machine.awaitRows?.();
 }
 
 /** Returns whether the object has a node of this epoch after the call. */

@@ -57,8 +57,8 @@ export const privateKinds = {
   turn: { ...running, shown: "below" },
   /** The key of `once` while its work runs. */
   claim: running,
-  /** The outcome of `once`. A rollback of a prefix can't undo work such as a payment, so the result stays. */
-  result: { ...usual, rolledBack: "group" },
+  /** The outcome of `once`. A rollback can't undo work such as a payment, so the result stays. */
+  result: { ...usual, rolledBack: "never" },
   /** The result of a transaction or update with an idempotency key. A rollback undoes its writes. */
   receipt: usual,
   /**

@@ -26,6 +26,28 @@ const writes: Readonly<
   create: (raft, key, once) => raft.put(`${key}/new`, "9", once),
 };
 
+test.each(["", " --exact", " --only acme/", " --only acme/ --exact"])(
+  "a rollback with `%s` lets no work of `once` run again, whether the backup has no result or an older one",
+  (flags) =>
+    atSite(async (site) => {
+      const raft = await newGroup(site, "shop");
+      let runs = 0;
+      const pay = (name: string, ttlMs: number) => raft.once(`acme/${name}`, { ttlMs }, () => (runs += 1));
+      await Promise.all([pay("renewed", 60_000), pay("deleted", hour)]);
+      const { revision } = await raft.put("acme/balance", "100");
+      await site.raftctl("--group shop backup");
+      await site.sleep(120_000);
+      const kept = [await pay("renewed", hour), await pay("new", hour), await pay("deleted", hour)];
+      await site.raftctl("--group shop del _raft/acme%2Fdeleted/once");
+      expect(await site.raftctl(`${restore} --revision ${revision} --yes${flags}`)).toContain("verified");
+      await site.sleep(120_000);
+      expect([await pay("renewed", hour), await pay("new", hour), await pay("deleted", hour), runs]).toEqual([
+        ...kept,
+        4,
+      ]);
+    }),
+);
+
 test.each([
   [`${restore} --only acme/ --exact --yes --accept-loss`, false],
   [`${restore} --exact --yes --accept-loss`, true],

@@ -376,6 +376,33 @@ test("a repetition finishes a tenant's move from an ordinary group into the part
     });
   }));
 
+test("a restore with --former creates a deleted group, which refuses calls until that has finished", () =>
+  atSite(async (site) => {
+    const restore = { ...rollback, flags: ["--former"], prefix: "" };
+    const scene = await prepare(site, restore);
+    await site.trigger();
+    const saved = await contentOf(scene.source, "bolt/");
+    await site.raftctl("group delete shop --yes");
+    const usual = site.network.deliveryOf.bind(site.network);
+    site.network.deliveryOf = (passage) =>
+      passage.what === "/found-group" && passage.to === "shop/n1" && !passage.from.startsWith("shop/")
+        ? { kind: "lost", noticedAfterMs: 50 }
+        : usual(passage);
+    const read = async (): Promise<number> => (await site.ask("weur", "GET", "groups/shop/kv/bolt/balance")).status;
+    const [statuses, state] = [new Set<number>(), { isOver: false }];
+    const reading = (async () => {
+      for (; !state.isOver; await site.sleep(20)) statuses.add(await read());
+    })();
+    await interrupted(scene, wordsOf(restore), "Ctrl-C", 1);
+    await site.deploy(100);
+    expect(await read()).toBe(503);
+    expect(await site.raftctl(wordsOf(restore))).toContain("verified");
+    state.isOver = true;
+    await reading;
+    expect([statuses.has(410), statuses.has(404), await read()]).toEqual([true, false, 200]);
+    expect(await contentOf(site.connect({ group: "shop", token: "root" }), "bolt/")).toEqual(saved);
+  }));
+
 test("the advice finishes the restore of an earlier revision of a deleted group", () =>
   atSite(async (site) => {
     const restore = { ...rollback, flags: ["--former"], prefix: "" };
@@ -383,6 +410,9 @@ test("the advice finishes the restore of an earlier revision of a deleted group"
     await site.trigger();
     await site.raftctl("group delete shop --yes");
     await site.raftctl("group put shop --recreate");
+    // An unused group would stay closed, and get no backup of the mixture.
+    await site.raftctl("--group shop put used yes");
+    await site.raftctl("--group shop del used");
     await interrupted(scene, [...wordsOf(restore), "--revision", `${scene.revision}`], "Ctrl-C", 2);
     await site.trigger();
     const target = site.connect({ group: "shop", token: "root" });

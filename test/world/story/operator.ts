@@ -46,17 +46,14 @@ async function undoMistake(story: Story, { tenant, isPartial = false, file, mode
   };
   const inVain = (work: () => Promise<void>) => story.operate(() => tenant.inVain(work));
   const isExact = mode === "--exact --yes";
-  // The rollback of a prefix leaves the work of `once` done.
-  const undoesPayment = isExact && !isPartial;
 
   await site.raftctl(`--group ${group} put ${key} kept`);
-  await (undoesPayment ? inVain(() => tenant.whilePaying(backUp)) : story.meanwhile(tenant.whilePaying(backUp), reach));
+  await story.meanwhile(tenant.whilePaying(backUp), reach);
   await (isExact ? inVain(() => tenant.use("receipt")) : tenant.use("receipt"));
   await run("del", key);
   const only = file === undefined && isPartial && `--only ${tenant.prefix}`;
   await story.meanwhile(run("restore", file ?? `--into ${group} --time ${time}`, only, mode ?? "--yes"), reach);
   for (const one of reach) one.past.restores += 1;
-  if (undoesPayment) await tenant.use("once");
   if (isExact) await tenant.use("receipt");
   await tenant.audit();
 }

@@ -1,6 +1,6 @@
-/** Sets the marks that keep a group which has started empty closed during its restore, and that open it (`StartGate`). */
+/** Sets the marks that keep an empty group closed during its restore, and that open it (`StartGate`). */
 
-import { hasCode } from "../../../group/base/errors.ts";
+import { ignoring } from "../../../group/base/errors.ts";
 import { StoreClient } from "../../service/store.ts";
 import type { Target } from "../../../group/base/target.ts";
 import type { GroupMarks } from "../../../node/protocol/membership.ts";
@@ -11,18 +11,29 @@ export function forRestore(target: Target): Target {
   return { ...target, machine: "restore" };
 }
 
-/** Call it before a restore writes to an unused group. If the group refuses calls, it then does so until `reopen`. */
-export async function keepClosed(store: StoreClient): Promise<void> {
-  if (store.target.env.RAFT_BACKUPS === undefined) return;
+/**
+ * Call it before a restore writes to an unused group. The group then refuses other calls until `reopen`, because they would
+ * miss keys, and the restore would replace their writes. Only a group that serves, and is given one prefix among others,
+ * stays open.
+ *
+ * @param isNew whether the restore creates the group
+ */
+export async function keepClosed(store: StoreClient, isWhole: boolean, isNew: boolean): Promise<void> {
   const asClient = new StoreClient(store.cluster, { ...store.target, machine: "store" });
-  await asClient.query("status", { kind: "status" }).catch(async (error: unknown) => {
-    if (!hasCode(error, "awaits_restore")) throw error;
-    await changeRecords(store, ({ closed }: GroupMarks) => (closed === undefined ? { closed: 1 } : {}));
-  });
+  const serves = async (): Promise<boolean> =>
+    (await asClient.query("status", { kind: "status" }).catch(ignoring("awaits_restore"))) !== undefined;
+  const awaitsPrefix = !isWhole && (await serves());
+  if (awaitsPrefix && !isNew) return;
+  await changeRecords(store, ({ closed }: GroupMarks) =>
+    closed === 1 ? {} : { closed: 1, awaitsPrefix: Number(awaitsPrefix) },
+  );
 }
 
-export function reopen(store: StoreClient): Promise<void> {
-  return changeRecords(store, ({ closed }: GroupMarks) => (closed === 1 ? { closed: 0 } : {}));
+/** @param isWhole false if only a prefix has been restored */
+export function reopen(store: StoreClient, isWhole = true): Promise<void> {
+  return changeRecords(store, ({ closed, awaitsPrefix }: GroupMarks) =>
+    closed === 1 && (isWhole || awaitsPrefix === 1) ? { closed: 0 } : {},
+  );
 }
 
 /** Opens a group without the keys of its backup. Returns false if it is open already. It needs no call to the bucket. */

@@ -49,7 +49,9 @@ export async function executeRestore(
   signal: AbortSignal,
 ): Promise<{ readonly restore: Restore; readonly report: Promise<object> }> {
   const { store, archive, choices, name } = plan;
-  if (!choices.dryRun && plan.before !== null && isUnused(plan.before)) await keepClosed(store);
+  const isEmpty = plan.before !== null && isUnused(plan.before);
+  if (!choices.dryRun && isEmpty)
+    await keepClosed(store, choices.only.length + choices.prefix.length === 0, plan.isNew);
   // Each restore gets idempotency keys of its own. If two restores shared them, the store would refuse the writes of
   // the second. With the option `exact`, that restore would by then have deleted the keys that its backup does not
   // have.
@@ -69,6 +71,7 @@ export async function executeRestore(
       name,
       signal,
       once,
+      isRollback: isRollback(plan),
       isTargetMissing: plan.before === null,
     };
     const restore = new Restore(store, archive, await openState(archive, plan.moment, options), options);
@@ -93,12 +96,18 @@ interface Losses {
  * Whether the restore may overwrite values that are newer than the backup, without the caller intending it. That is not
  * the case for a rollback, which returns a group's own keys to a chosen time or revision.
  */
-function mayLoseWrites({ before, earlier, choices, isInPlace, wanted, moment, from }: RestorePlan): boolean {
+function mayLoseWrites(plan: RestorePlan): boolean {
+  const { before, earlier, choices, wanted, moment, from } = plan;
   if (before === null || before.keys === 0 || earlier !== null || choices.ifAbsent || choices.exact) return false;
-  const isRollback = isInPlace && choices.prefix.join() === choices.only.join();
   return (
-    !isRollback || (wanted.timeMs ?? wanted.revision) === undefined || isOfOtherDeployment(moment.backup, from.env)
+    !isRollback(plan) ||
+    (wanted.timeMs ?? wanted.revision) === undefined ||
+    isOfOtherDeployment(moment.backup, from.env)
   );
+}
+
+function isRollback({ isInPlace, choices }: RestorePlan): boolean {
+  return isInPlace && choices.prefix.join() === choices.only.join();
 }
 
 async function run(plan: RestorePlan, restore: Restore, system: SystemRestore | null): Promise<object> {
@@ -118,7 +127,7 @@ async function run(plan: RestorePlan, restore: Restore, system: SystemRestore | 
         throw error;
       });
     const { dryRun, only, prefix } = plan.choices;
-    if (!dryRun && only.length + prefix.length === 0) await reopen(store);
+    if (!dryRun) await reopen(store, only.length + prefix.length === 0);
     if (!dryRun) await recordFinished(plan);
     return {
       ...result,

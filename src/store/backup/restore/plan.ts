@@ -56,6 +56,8 @@ export interface RestorePlan extends RestoreRequest, Attempt {
    * at its first use.
    */
   readonly mayCreate: boolean;
+  /** Whether the target exists only through this restore. */
+  readonly isNew: boolean;
   /** Whether the target has an unfinished attempt of this request, with this state. */
   readonly isRepeated: boolean;
   readonly warnings: readonly ErrorMessage[];
@@ -128,7 +130,20 @@ export async function planRestore(cluster: ClusterClient, request: RestoreReques
   if (newest && newest.deployment !== moment.backup.deployment && isOfOtherDeployment(newest, from.env)) {
     warnings.push(newerOfOther);
   }
-  return { ...request, ...attempt, source, store, archive, moment, before, isInPlace, mayCreate, isRepeated, warnings };
+  return {
+    ...request,
+    ...attempt,
+    source,
+    store,
+    archive,
+    moment,
+    before,
+    isInPlace,
+    mayCreate,
+    isNew,
+    isRepeated,
+    warnings,
+  };
 }
 
 /** A group with backups of its own has existed, whatever the directory says. */

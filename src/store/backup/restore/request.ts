@@ -9,7 +9,7 @@ export interface RestoreRequest {
   readonly from: Target;
   readonly into: Target;
   readonly wanted: WantedMoment;
-  readonly choices: Omit<RestoreOptions, "once" | "name" | "system" | "signal" | "reserve">;
+  readonly choices: Omit<RestoreOptions, "once" | "name" | "system" | "signal" | "reserve" | "isRollback">;
   /** Whether it means the backups of a deleted group. */
   readonly former: boolean;
   /** Whether it may replace or delete values of the target that no backup has. */

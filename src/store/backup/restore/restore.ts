@@ -23,7 +23,7 @@ import type { Archive, Restored } from "../archive/archive.ts";
 import type { BackupState, Selection } from "./backup-state.ts";
 import { Comparison, contentOf, type Expected } from "../import/comparison.ts";
 import { companionPrefix, companionPrefixes, movedKey, movedPrefix, rootOf } from "../../model/companions.ts";
-import { isPrivate, isRolledBack, rulesOf } from "../../model/private-keys.ts";
+import { isPrivate, isRolledBack, privateKindOf, rulesOf, type Stored } from "../../model/private-keys.ts";
 import { type Entry, entryOf } from "../format/entry.ts";
 import { pagesOf } from "../export/export.ts";
 import { Importer, type ImportOptions, requireClient } from "../import/import.ts";
@@ -38,6 +38,8 @@ export interface RestoreOptions extends Selection, Pick<ImportOptions, "isTarget
   readonly exact: boolean;
   /** Whether `exact` may delete keys although the state has none. */
   readonly allowsEmpty: boolean;
+  /** Whether keys return to their own place. The group's results of `once` are then at least as new as the state's. */
+  readonly isRollback: boolean;
   readonly dryRun: boolean;
   readonly once: IdempotencyKey;
   /**
@@ -141,11 +143,11 @@ export class Restore {
     if (this.nestsAllKeys) await this.check();
     // Deletions come first, because the extra keys may have filled the group.
     if (options.exact) importer.counts.deleted += await this.deleteExtra();
-    await this.write(begun);
+    const results = await this.write(begun);
     let extra = 0;
     for await (const pairs of options.dryRun ? [] : this.pairs()) {
       for (const [expected, item] of pairs) {
-        if (item !== null && !rulesOf(item).isCompared) continue;
+        if (item !== null && (!rulesOf(item).isCompared || this.keeps(item))) continue;
         if (expected === null) extra += 1;
         else comparison.add(expected, item);
       }
@@ -153,7 +155,9 @@ export class Restore {
     }
     const remembered = begun.parts > 0 || importer.remembered > 0;
     if (remembered && importer.done === importer.remembered) comparison.refuseIfUndone(importer.counts.deleted > 0);
-    return { ...importer.counts, differing: comparison.differing, extra, remembered };
+    const { created, skipped } = importer.counts;
+    const counts = { ...importer.counts, created: created + results.created, skipped: skipped + results.skipped };
+    return { ...counts, differing: comparison.differing, extra, remembered };
   }
 
   /**
@@ -176,25 +180,42 @@ export class Restore {
     this.beforeWrites = null;
   }
 
-  /** Begins with the first object that is not known to be written. */
-  private async write(begun: Restored): Promise<void> {
+  /** Whether the group's own version of this key stays. An older result would expire first, and let its work run again. */
+  private keeps(stored: Stored): boolean {
+    const kind = this.options.isRollback ? privateKindOf(stored) : undefined;
+    return kind === "result" || kind === "claim";
+  }
+
+  /** An importer whose writes are safe to repeat without an idempotency key. */
+  private unkeyedImporter(more: Partial<ImportOptions> = {}): Importer {
+    const [{ store, options }, once] = [this, { key: crypto.randomUUID(), session: "" }];
+    return new Importer(store.cluster, store.target, { ...options, once, mayRepeat: false, ...more });
+  }
+
+  /** Begins with the first object that is not known to be written. Returns the counts of the keys that it `keeps`. */
+  private async write(begun: Restored): Promise<ImportCounts> {
     const { importer, state } = this;
     const { name } = this.options;
+    const results = this.unkeyedImporter({ ifAbsent: true, prepare: () => this.prepare() });
     let storedMs = Date.now();
     for (const [number, object] of state.objects.entries()) {
       if (number < begun.parts) continue;
       await importer.beginPart(number);
       for await (const entries of state.entriesOf(object)) {
         // A key that the source has deleted is like any other that the state lacks: only `exact` deletes it.
-        await importer.add(entries.filter(({ value }) => value !== null));
+        const present = entries.filter(({ value }) => value !== null);
+        await importer.add(present.filter((entry) => !this.keeps(entry)));
+        await results.add(present.filter((entry) => this.keeps(entry)));
       }
       await importer.flush();
+      await results.flush();
       if (name === null || Date.now() - storedMs < progressEveryMs) continue;
       // If the progress can't be stored, a repeated request only takes longer, because the group remembers each
       // command.
       await this.archive.putRestored(name, { ...begun, parts: number + 1, counts: importer.counts }).catch(() => {});
       storedMs = Date.now();
     }
+    return results.counts;
   }
 
   /** Walks through the keys of the group and those of the copy, which are both in order. */
@@ -237,12 +258,12 @@ export class Restore {
    * deleted, because the group may have no space to create them again. Returns whether there were any.
    */
   private async shrinkGrown(): Promise<boolean> {
-    const { state, store, options } = this;
+    const { state } = this;
     const grown = new Map<KeyText, LeaseId>();
     for await (const pairs of this.pairs()) {
       for (const [expected, item] of pairs) {
         if (expected === null || item === null || item.modRevision > this.targetRevision) continue;
-        if (item.valueBytes > expected.valueBytes) grown.set(this.savedKey(item), item.lease);
+        if (item.valueBytes > expected.valueBytes && !this.keeps(item)) grown.set(this.savedKey(item), item.lease);
       }
     }
     // A full group grants no lease.
@@ -250,8 +271,7 @@ export class Restore {
       const lease = grown.get(latin1FromBytes(key));
       return value !== null && lease !== undefined && (lifetime?.lease ?? lease) === lease;
     };
-    const once = { key: crypto.randomUUID(), session: "" };
-    const importer = new Importer(store.cluster, store.target, { ...options, once, mayRepeat: false });
+    const importer = this.unkeyedImporter();
     for (const object of grown.size === 0 ? [] : state.objects) {
       for await (const entries of state.entriesOf(object)) await importer.add(entries.filter(isGrown));
     }

@@ -94,6 +94,9 @@ export function groupsDescription(): ResourceDescription {
               "does not see the old backups. The request returns 503 until enough of the old nodes are erased. Until " +
               "all are, a stale read can return the old data.",
           ),
+          closed: flag(
+            "With `recreate`: the group that takes a deleted one's place returns `awaits_restore` until a restore from the bucket has finished.",
+          ),
         },
         body: { ...jsonData("GroupChange"), required: false },
         answers: ok("The group.", "Group"),

@@ -71,7 +71,7 @@ export function groupRoutes(tokens: TokenDirectory): readonly Resource[] {
     }),
     resource("/v1/groups/:group", {
       GET: describeGroup,
-      PUT: { query: ["recreate"], hasBody: true, handle: (request) => putGroup(request, tokens) },
+      PUT: { query: ["recreate", "closed"], hasBody: true, handle: (request) => putGroup(request, tokens) },
       DELETE: { query: ["confirm", "epoch"], handle: (request) => removeGroup(request, tokens) },
     }),
   ];
@@ -146,7 +146,8 @@ async function putGroup(
 ): Promise<Response> {
   const target = { ...named, mustExist: false };
   administered(target);
-  const again = parameters.firmFlag("recreate");
+  const [again, isClosed] = [parameters.firmFlag("recreate"), parameters.firmFlag("closed")];
+  if (isClosed && !again) throw new ApiError("invalid_parameter", "closed needs recreate=true.");
   const { nodes, changeSettings } = await readGroup(request);
   // A new group begins on the deployment's default nodes, so the request must not give one of those another region.
   refuseMoves(target.members, nodes);
@@ -164,7 +165,7 @@ async function putGroup(
   const timed = countdown(target);
   // If the group has been deleted since the check above, tokens still name it, so it must not be created again yet.
   // This call then gets 410, and a repeated request removes the group from the tokens first.
-  if (target.group !== systemGroup) await createGroup(cluster, target, removal !== null);
+  if (target.group !== systemGroup) await createGroup(cluster, target, removal !== null, isClosed);
   const { status } = await cluster.leaderStatus(timed());
   refuseMoves(status.members, nodes);
   const before = status.settings;

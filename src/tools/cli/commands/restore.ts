@@ -76,7 +76,7 @@ export function addRestoreCommand(program: Command): void {
     )
     .option("--time <time>", "restore the state at this time from the bucket, such as 2026-01-31T18:00:00Z")
     .option("--revision <number>", "restore the state at this revision from the bucket", parseCount)
-    .option("--former", "use a backup of a deleted group that had this name")
+    .option("--former", "use a backup of a deleted group that had this name, and create a deleted target again")
     .option("--only <prefix>", "restore only keys with this prefix from the bucket")
     .option("--prefix <text>", "prefix of the new keys")
     .option("--exact", "roll back: also delete the keys that the state in the bucket does not have")
@@ -556,19 +556,32 @@ function restoreFromBucket(id: string, flags: RestoreFlags, { connection, output
     former,
     allow_empty: flags.allowEmpty,
   };
-  return new Attempts(id, output)
-    .run(flags.dryRun !== true, (signal) => {
+  const restore = (): Promise<ImportResult> =>
+    new Attempts(id, output).run(flags.dryRun !== true, (signal) => {
       const mode = flags.dryRun === true ? { dry_run: true } : { idempotencyKey: id };
       const request = connection.administer((admin) => admin.restore({ ...options, ...mode, signal }));
       return showElapsed("restoring", request);
-    })
-    .catch((error: unknown) => explainDeletion(error, into));
+    });
+  return restore().catch(async (error: unknown) => {
+    if (!(error instanceof RaftError) || error.code !== "group_deleted" || error.ambiguous) throw error;
+    // A continued restore has begun in the group that is now deleted.
+    if (former !== true || flags.dryRun === true || flags.continue !== undefined)
+      throw explainDeletion(error, into, connection.group);
+    if ((await connection.administer((admin) => admin.listBackups({ former }))).backups.length === 0) {
+      throw new CliError(`The bucket has no backup of a deleted group ${connection.group}.`, exitCode.unmet);
+    }
+    await connection.administer((admin) => admin.putGroup(into, {}, { recreate: true, closed: true }));
+    output.note(`Created the group ${into} again. It refuses calls until it is restored.`);
+    return await restore();
+  });
 }
 
-function explainDeletion(error: unknown, into: string): never {
-  if (!(error instanceof RaftError) || error.code !== "group_deleted" || error.ambiguous) throw error;
+function explainDeletion(error: RaftError, into: string, from: string | undefined): RaftError {
   const partition = parsePartition(into);
   const words = partition === null ? into : `${partition.base} --partitions ${partition.count}`;
-  const advice = `To bring it back, run \`raftctl group put ${words} --recreate\`, and then restore with --former.`;
-  throw new RaftError(error.code, `${messageOf(error)} ${advice}`, error);
+  const advice =
+    from === into
+      ? "A restore with --former brings it back."
+      : `To restore into its name, first run \`raftctl group put ${words} --recreate\`. A deleted source needs --former.`;
+  return new RaftError(error.code, `${messageOf(error)} ${advice}`, error);
 }

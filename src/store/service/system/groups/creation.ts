@@ -31,8 +31,14 @@ import { callFounders, foundGroup, placeGroup } from "../../../../group/administ
  * Creates a group unless it exists. A repeated call continues after the last completed step.
  *
  * @param again whether a group may take the name of a deleted one
+ * @param isClosed whether such a group refuses calls until a restore into it has finished
  */
-export async function createGroup(cluster: ClusterClient, target: Target, again: boolean): Promise<void> {
+export async function createGroup(
+  cluster: ClusterClient,
+  target: Target,
+  again: boolean,
+  isClosed = false,
+): Promise<void> {
   const { group } = target;
   const timed = countdown(target);
   const briefly = (): Target => within(timed(), formerMs);
@@ -41,7 +47,7 @@ export async function createGroup(cluster: ClusterClient, target: Target, again:
   for (;;) {
     const entry = await directory.find(group);
     const { present, deleted } = entry;
-    const { founding, creating = false, ...created } = { epoch: 0, ...present };
+    const { founding, creating = false, awaitsKeys = false, ...created } = { epoch: 0, ...present };
     const { epoch } = created;
     if (deleted !== null) {
       // If this call has already recorded a creation and now finds a deletion, that deletion is the later request, and
@@ -56,11 +62,12 @@ export async function createGroup(cluster: ClusterClient, target: Target, again:
         continue;
       }
       await awaitFormerNodes(cluster, briefly(), directory, entry);
-      const next = { ...entry, present: successorOf(deleted, target.members), deleted: null };
+      const successor = { ...successorOf(deleted, target.members), ...(isClosed && { awaitsKeys: true as const }) };
+      const next = { ...entry, present: successor, deleted: null };
       hasDecided = await directory.replace(group, entry, next);
     } else if (founding !== undefined || creating) {
       if (founding === undefined) await continueEarlierCreation(cluster, timed, epoch);
-      else await foundGroup(cluster, timed, { epoch, founding }, hasDecided);
+      else await foundGroup(cluster, timed, { epoch, founding, awaitsKeys }, hasDecided);
       await directory.replace(group, entry, { ...entry, present: created });
     } else {
       // The nodes of a new group create themselves.

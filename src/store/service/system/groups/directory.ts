@@ -46,6 +46,8 @@ export interface GroupEntry {
      * Present only while the group is created anew after a deletion.
      */
     readonly founding?: Founding;
+    /** Set beside `founding` if the group begins closed (`Closure`). */
+    readonly awaitsKeys?: true;
     /** Set instead of `founding` if release 0.2.0 has begun the creation. */
     readonly creating?: true;
   } | null;
