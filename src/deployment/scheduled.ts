@@ -2,6 +2,7 @@
 
 import { announceHealth, finishDeletions, registerUnlisted, runsStore } from "./app.ts";
 import { runBackups as runGroupBackups } from "../store/backup/archive/schedule.ts";
+import { planInForce } from "../group/backups/backup-plan.ts";
 import type { Env } from "../support/settings/env.ts";
 import { runObjectBackups } from "./object-backups/schedule.ts";
 
@@ -26,8 +27,8 @@ export const scheduled: ExportedHandlerScheduledHandler<Env> = async (_, env) =>
 };
 
 /**
- * Backs up what has changed in the system group, and in the groups and classes of `RAFT_BACKUP_PLAN`. Throws an `Error` that names the
- * backups that have failed, so that the platform shows the trigger as failed.
+ * Backs up the groups, objects and state machines that have changed, and deletes expired backups. Throws an `Error` that names the
+ * backups that have failed or a mistake in `RAFT_BACKUP_PLAN`, so that the platform shows the trigger as failed.
  */
 export async function runBackups(env: Env): Promise<void> {
   await backUpPlan(env, Date.now(), await runsStore(env));
@@ -39,6 +40,8 @@ async function backUpPlan(env: Env, firedMs: number, hasStore: boolean): Promise
   // first. But slow groups must not take all of its time, so the objects wait for `maxHeadStartMs` at most.
   const ofObjects = settledOrLate(ofGroups, maxHeadStartMs).then(() => runObjectBackups(env, firedMs));
   await finishAll([ofGroups, ofObjects]);
+  const { mistake } = planInForce(env);
+  if (mistake !== undefined) throw new Error(mistake);
 }
 
 /** Throws the first error only after all work has ended, because the end of the trigger would cancel the rest. */

@@ -9,7 +9,9 @@ import type { Target } from "./base/target.ts";
 import { checkedMembers, pathIn } from "../support/settings/env.ts";
 import type { MemberSpecification, NodeStatus } from "../node/protocol/calls.ts";
 import { recoveryConfirmation } from "../node/protocol/membership.ts";
-import { clientOf } from "./client/binding-clients.ts";
+import { clientOf, namespaceOf } from "./client/binding-clients.ts";
+import { Registry } from "./backups/registry.ts";
+import { isLocked } from "../support/platform/bucket-calls.ts";
 
 /** A node as `RAFT_MEMBERS` lists it. Its role is `voter` by default. */
 export interface ObjectNode extends Pick<MemberSpecification, "id" | "locationHint"> {
@@ -67,7 +69,7 @@ export type UsingTarget = <Result>(work: (target: Target) => Promise<Result>) =>
 export function commonAdminOf(using: UsingTarget, probe?: Uint8Array): CommonAdmin {
   return {
     status: () => using(status),
-    delete: () => using((target) => eraseUnlisted(clientOf(target), target)),
+    delete: () => using((target) => deleteUnlisted(target, target.env.RAFT_BACKUPS)),
     create: async () => void (await using((target) => createUnlisted(clientOf(target), target))),
     replaceNode: (id, by) => using((target) => replaceNode(target, id, by)),
     setNodes: (nodes) => using((target) => setNodes(target, nodes)),
@@ -85,6 +87,24 @@ export function commonAdminOf(using: UsingTarget, probe?: Uint8Array): CommonAdm
         await recoverGroup(clientOf(target), target, { node, force, probe });
       }),
   };
+}
+
+/**
+ * Erases a group, and records that in the bucket. An error of the bucket is not thrown, because the deletion itself has
+ * succeeded. A later trigger then finds that the health registry no longer has the group.
+ */
+export async function deleteUnlisted(target: Target, bucket: R2Bucket | undefined): Promise<void> {
+  await eraseUnlisted(clientOf(target), target);
+  if (bucket === undefined) return;
+  const [registry, timeMs] = [Registry.of(bucket, namespaceOf(target)), Date.now()];
+  try {
+    const known = await registry.entry(target.group);
+    if (known !== undefined) await registry.addDeletion(target.group, known, timeMs);
+  } catch (error) {
+    // If a bucket lock has refused the change, we store a failure, for which each cron trigger retries the object. The
+    // registry has logged any other error of the bucket.
+    if (isLocked(error)) await registry.addFailure(target.group, (error as Error).message).catch(() => undefined);
+  }
 }
 
 async function status(target: Target): Promise<ObjectStatus> {

@@ -6,15 +6,13 @@
  */
 
 import { ApiError } from "../../group/base/errors.ts";
-import { eraseUnlisted } from "../../group/administration/unlisted.ts";
 import { encodeCall } from "../codec/call-codec.ts";
-import { clientOf } from "../../group/client/binding-clients.ts";
 import { getStream, putStream } from "../../group/backups/export-bucket.ts";
 import { exportObject, exportStream } from "../transfer/export-stream.ts";
 import type { ExportSource } from "../../group/backups/export-source.ts";
 import { restoreObject, type ObjectRestoreChoice } from "../transfer/restore.ts";
-import { registerDeletion } from "../transfer/registration.ts";
-import { type CommonAdmin, commonAdminOf, type UsingTarget } from "../../group/admin.ts";
+import { bucketOf } from "../transfer/registration.ts";
+import { type CommonAdmin, commonAdminOf, deleteUnlisted, type UsingTarget } from "../../group/admin.ts";
 
 /** Each method can be called again after it has failed. */
 export interface ObjectAdmin extends CommonAdmin {
@@ -57,7 +55,7 @@ export function adminOf(using: UsingTarget, usingData: UsingTarget, name?: strin
     exportTo: (bucket, key) => usingData((target) => putStream(bucket, key, () => exportStream(target))),
     restore,
     restoreFrom: (bucket, key, options) => restore(() => getStream(bucket, key), options),
-    delete: () => using((target) => eraseUnlisted(clientOf(target), target).then(() => registerDeletion(target))),
+    delete: () => using((target) => deleteUnlisted(target, bucketOf(target.env))),
   };
 }
 

@@ -11,9 +11,9 @@ import { countdown, type Target } from "../../group/base/target.ts";
 import type { Sql } from "../../support/sql/sql.ts";
 import { KnownData } from "../../support/platform/known-data.ts";
 import { Backoff, Deadline } from "../../support/time/time.ts";
-import { marksAfter, writeMark } from "../base/marks.ts";
+import { deleteMarks, marksAfter, writeMark } from "../base/marks.ts";
 import { callIdBytes, returnedIn } from "../codec/call-codec.ts";
-import { namespaceOf } from "../../group/client/binding-clients.ts";
+import { clientOf, namespaceOf } from "../../group/client/binding-clients.ts";
 import { identityIn } from "./ids.ts";
 import { read, withName, write } from "./object-calls.ts";
 import { groupOf } from "./object-names.ts";
@@ -95,9 +95,20 @@ export async function requireName(target: Target): Promise<string> {
 export async function leaveName(target: Target, name: string): Promise<void> {
   const left = countdown(indexOf(target));
   const entry = await ask(left(), target.group);
-  if (entry.name !== null || !entry.hasIndex) return;
+  if (entry.name === null && entry.hasIndex) await changeEntry(left(), target.group, name);
+}
+
+/** Removes the name of a deleted object. It creates no group of the index. @param target its `group` is the text of the id */
+export async function dropName(target: Target): Promise<void> {
+  const index = indexOf(target);
+  forgetName(target);
+  if (!(await clientOf(index).exists(index))) return;
+  if ((await ask(index, target.group)).name !== null) await changeEntry(index, target.group, null);
+}
+
+async function changeEntry(index: Target, idText: string, name: string | null): Promise<void> {
   const id = crypto.getRandomValues(new Uint8Array(callIdBytes));
-  const result = await write(left(), { id, keptMs: 0, method: indexMethod, args: [target.group, name] });
+  const result = await write(index, { id, keptMs: 0, method: indexMethod, args: [idText, name] });
   if (result.kind === "threw") throw result.error;
 }
 
@@ -108,7 +119,8 @@ export function findEntry(sql: Sql, id: string, hasIndex: boolean): Entry {
 }
 
 export function storeEntry(sql: Sql, id: unknown, name: unknown): void {
-  writeMark(sql, `named ${String(id)} ${JSON.stringify(name)}`, 1);
+  if (name === null) deleteMarks(sql, `named ${String(id)} `);
+  else writeMark(sql, `named ${String(id)} ${JSON.stringify(name)}`, 1);
 }
 
 function indexOf(target: Target): Target {

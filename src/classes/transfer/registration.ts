@@ -7,9 +7,7 @@
  * (docs/internals/object-backups.md).
  */
 
-import { isLocked } from "../../support/platform/bucket-calls.ts";
 import { BucketRegistrar } from "../../node/registry/registrar.ts";
-import { Registry } from "../../group/backups/registry.ts";
 import { callerOf } from "../../group/routing/transport/caller.ts";
 import type { Target } from "../../group/base/target.ts";
 import type { Env } from "../../support/settings/env.ts";
@@ -31,7 +29,7 @@ const maxNamed = 2000;
  */
 const named = new WeakMap<object, BoundedMap<string, true> | null>();
 
-function bucketOf(env: Env): R2Bucket | undefined {
+export function bucketOf(env: Env): R2Bucket | undefined {
   return env.RAFT_BACKUPS && real(env.RAFT_BACKUPS);
 }
 
@@ -91,22 +89,4 @@ export function offerName(target: Target, name: string): void {
     else if (backupStatus.name === null) await propose(target, encodeListedName(name));
   };
   target.keepAlive?.(offer().catch(() => groups.delete(target.group)));
-}
-
-/**
- * Marks the entry of a deleted object as deleted. An error of the bucket is not thrown, because the deletion itself has
- * succeeded. The list of objects then shows the object until it is deleted again.
- */
-export async function registerDeletion(target: Target): Promise<void> {
-  const bucket = bucketOf(target.env);
-  if (bucket === undefined) return;
-  const registry = Registry.of(bucket, namespaceOf(target));
-  try {
-    const known = await registry.entry(target.group);
-    if (known !== undefined) await registry.register({ ...known, state: "deleted" });
-  } catch (error) {
-    // If a bucket lock has refused the change, we store a failure, for which each cron trigger retries the object. The
-    // registry has logged any other error of the bucket.
-    if (isLocked(error)) await registry.addFailure(target.group, (error as Error).message).catch(() => undefined);
-  }
 }

@@ -20,12 +20,12 @@ import { halfRestored, healthOf } from "../health/findings.ts";
 import { groupStateOf } from "../health/group-state.ts";
 import { findUnheardPeers } from "../health/unheard-peers.ts";
 import { maxStatusMs, reportGroup } from "../../group/administration/node-status.ts";
-import { boundClasses, type ObjectClass } from "../lookup/classes.ts";
+import type { ObjectClass } from "../lookup/classes.ts";
 import { leftBehind } from "../health/predecessors.ts";
 import { maxPrefixLength, type ObjectBackup } from "../../node/registry/entries.ts";
 import { defaultTimeoutMs, type Target, within } from "../../group/base/target.ts";
 import { getStream } from "../../group/backups/export-bucket.ts";
-import { runsStore } from "../lookup/bindings.ts";
+import { applicationClasses, runsStore } from "../lookup/bindings.ts";
 import { classTarget } from "../../classes/calls/deployment.ts";
 import { clientOf } from "../../group/client/binding-clients.ts";
 import { groupOf, isHashedName, plainGroupOf } from "../../classes/calls/object-names.ts";
@@ -98,7 +98,9 @@ async function showClasses(call: RouteCall): Promise<Response> {
     has_bucket: env.RAFT_BACKUPS !== undefined,
     maintenance: maintenanceOf(env),
     classes,
-    other_bindings: boundClasses(env).flatMap(({ name }) => (known.some((one) => one.name === name) ? [] : name)),
+    other_bindings: (await applicationClasses(env)).flatMap(({ name }) =>
+      known.some((one) => one.name === name) ? [] : name,
+    ),
   };
   return jsonResponse(200, body, undefined);
 }

@@ -6,9 +6,8 @@ import type { Env } from "../../support/settings/env.ts";
 import { recordsIn } from "../../store/model/restore-records.ts";
 import { epochOf } from "../../node/protocol/membership.ts";
 import { formatDuration } from "../../support/format.ts";
-import { readBackupPlan } from "../../group/backups/backup-plan.ts";
+import { planInForce } from "../../group/backups/backup-plan.ts";
 import { isPlanned } from "../../store/service/planned-groups.ts";
-import { ApiError } from "../../group/base/errors.ts";
 import type { GroupReport } from "../../group/administration/node-status.ts";
 import { type Finding, finding } from "./findings.ts";
 
@@ -59,7 +58,7 @@ export function backupStateOf(
 ): { readonly backup: BackupState | null; readonly findings: readonly Finding[] } {
   const planned = isPlanned(env, group);
   if (env.RAFT_BACKUPS === undefined) {
-    if (env.RAFT_BACKUP_PLAN === undefined || planned === false) return { backup: null, findings: [] };
+    if (env.RAFT_BACKUP_PLAN === undefined || !planned) return { backup: null, findings: [] };
     const text = "No backups are made: RAFT_BACKUP_PLAN is set, but no bucket has the binding RAFT_BACKUPS.";
     return {
       backup: null,
@@ -69,16 +68,12 @@ export function backupStateOf(
   const atMs = note?.backup !== undefined && note.backup.epoch >= epoch ? note.backup.atMs : undefined;
   const ageMs = atMs === undefined ? null : Math.max(0, Date.now() - atMs);
   const time = atMs === undefined ? null : new Date(atMs).toISOString();
-  const backup = { planned: planned === true, time, age_ms: ageMs };
+  const backup = { planned, time, age_ms: ageMs };
   const findings = unfinishedMs.map((timeMs) => unfinishedRestore(group, timeMs));
   const found = (...given: Parameters<typeof finding>) => ({ backup, findings: [finding(...given), ...findings] });
-  if (planned instanceof ApiError) {
-    return found(
-      "misconfigured",
-      [],
-      `No backups are made: ${planned.message}.`,
-      "Correct the Worker's configuration, and deploy.",
-    );
+  const { mistake } = planInForce(env);
+  if (mistake !== undefined) {
+    findings.unshift(finding("misconfigured", [], mistake, "Correct the Worker's configuration, and deploy."));
   }
   if (!planned || note === undefined) return { backup, findings };
   if (note.backupFailed === true) {
@@ -99,9 +94,7 @@ function unfinishedRestore(group: string, timeMs: number): Finding {
 
 /** @param groups all groups of the deployment */
 export function planFindings(env: Env, groups: readonly string[]): Finding[] {
-  // Each group reports an invalid plan.
-  if (isPlanned(env, "") instanceof ApiError) return [];
-  const unmatched = readBackupPlan(env).groups.filter((name) => groupsNamed(name, groups).length === 0);
+  const unmatched = planInForce(env).groups.filter((name) => groupsNamed(name, groups).length === 0);
   if (unmatched.length === 0) return [];
   const text = `No group matches ${unmatched.map((name) => `"${name}"`).join(" or ")} in RAFT_BACKUP_PLAN.`;
   return [finding("backup_unmatched", [], text, "Compare the plan with `raftctl group list`.")];

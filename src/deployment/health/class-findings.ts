@@ -1,9 +1,9 @@
 /** Finds what is wrong with the backups of replicated classes, without a call to any object. */
 
-import { type Env, hasStore } from "../../support/settings/env.ts";
+import type { Env } from "../../support/settings/env.ts";
 import { formatDuration, plural } from "../../support/format.ts";
-import { readBackupPlan } from "../../group/backups/backup-plan.ts";
-import { isPlanned } from "../../store/service/planned-groups.ts";
+import { planInForce, plansClass } from "../../group/backups/backup-plan.ts";
+import { plannedClasses, runsStore } from "../lookup/bindings.ts";
 import { isLocked } from "../../support/platform/bucket-calls.ts";
 import { ApiError, returning } from "../../group/base/errors.ts";
 import { boundClasses, hasObjects, type ObjectClass } from "../lookup/classes.ts";
@@ -26,26 +26,25 @@ export async function classFindings(env: Env): Promise<readonly Finding[]> {
   const misconfigured = (text: string): Finding[] => [
     finding("misconfigured", [], text, "Correct the Worker's configuration, and deploy."),
   ];
-  const isMisconfigured = isPlanned(env, "");
-  // If `RAFT_BACKUP_PLAN` is invalid, the health of each group of the store reports that. So it is reported here only
-  // in a Worker without a store.
-  if (isMisconfigured instanceof ApiError) {
-    return hasStore(env) ? [] : misconfigured(`No backups are made: ${isMisconfigured.message}.`);
-  }
-  const { classes } = readBackupPlan(env);
-  if (classes.length === 0) return [];
+  const { classes: named = [], mistake } = planInForce(env);
   const missing = missingForObjects(env);
-  if (missing !== null) return misconfigured(`The backups of ${classes.join(", ")} need ${missing}.`);
-  const bound = boundClasses(env);
-  const found = classes.map(async (name) => {
-    const one = bound.find((other) => other.name === name);
-    if (one === undefined) return [unmatched(`No Durable Object binding matches "${name}" in RAFT_BACKUP_PLAN.`)];
-    const findings = await findingsOf(one).catch(returning("unavailable"));
+  if (missing !== null && named.length > 0) return misconfigured(`The backups of ${named.join(", ")} need ${missing}.`);
+  const ofPlan = named
+    .filter((name) => !boundClasses(env).some((one) => one.name === name))
+    .map((name) => unmatched(`No Durable Object binding matches "${name}" in RAFT_BACKUP_PLAN.`));
+  // The health of each group of the store reports these two.
+  const isUnbound = missing !== null && env.RAFT_BACKUP_PLAN !== undefined && plansClass(env, "");
+  if ((isUnbound || mistake !== undefined) && !(await runsStore(env))) {
+    ofPlan.push(...misconfigured(isUnbound ? `The backups of RAFT_BACKUP_PLAN need ${missing}.` : (mistake ?? "")));
+  }
+  const found = (missing === null ? await plannedClasses(env) : []).map(async (one) => {
+    const { name } = one;
+    const findings = await findingsOf(one, named.includes(name)).catch(returning("unavailable"));
     if (!(findings instanceof ApiError)) return findings;
     const text = `The bucket with the backups of ${name} can't be read.`;
     return [finding("backup_failed", [], text, "The log has the reason under `bucket_failed`.")];
   });
-  return (await Promise.all(found)).flat();
+  return [...ofPlan, ...(await Promise.all(found)).flat()];
 }
 
 function unmatched(text: string): Finding {
@@ -57,7 +56,7 @@ function unmatched(text: string): Finding {
   );
 }
 
-async function findingsOf(one: ObjectClass): Promise<readonly Finding[]> {
+async function findingsOf(one: ObjectClass, isNamed: boolean): Promise<readonly Finding[]> {
   const { name, registry } = one;
   const [isUsed, left, all, [oldest], loss] = await Promise.all([
     hasObjects(one),
@@ -72,11 +71,12 @@ async function findingsOf(one: ObjectClass): Promise<readonly Finding[]> {
     const text = `${name} is missing the data of ${plural(missing, "object")} of an earlier deployment.`;
     const advice = "`raftctl objects` names them. During a move, run `raftctl restore --all-groups`.";
     found.push(finding("awaits_restore", [], text, advice));
-  } else if (!isUsed) return [unmatched(`No replicated object of ${name} has registered for backups yet.`)];
+  } else if (!isUsed)
+    return isNamed ? [unmatched(`No replicated object of ${name} has registered for backups yet.`)] : [];
   if (loss !== undefined) {
     const [time, end] = [loss.timeMs, loss.endMs].map((timeMs) => new Date(timeMs).toISOString());
     const text = `The bucket has lost keys of ${name}, which was noticed at ${time}. Idle objects may have no backup.`;
-    const advice = `Remove any lifecycle rule for ${objectsFolder}, and call each object once. This finding ends at ${end}, or when you delete the key ${loss.key}.`;
+    const advice = `Remove any lifecycle rule for ${objectsFolder}. The cron trigger backs up the objects that \`raftctl status --all\` lists. This finding ends at ${end}, or when you delete the key ${loss.key}.`;
     found.push(finding("backup_failed", [], text, advice));
   }
   const failures = all.filter(({ reason }) => !isLocked(reason));

@@ -125,7 +125,7 @@ function splitName(name: string): readonly [binding: string, own: string] {
 /** An ordinary Durable Object would be started by a call for a node, so a binding must be known to be replicated. */
 async function replicatedNamespace(env: Env, binding: string): Promise<DurableObjectNamespace> {
   if (binding === "RAFT_NODE" && hasStore(env)) return nodesOf(env);
-  const bound = new Map(classBindings(env));
+  const bound = new Map(classBindings(env).filter(([name]) => name !== "RAFT_NODE"));
   const namespace = bound.get(binding);
   if (namespace === undefined) {
     const cause = `This Worker has no Durable Object binding ${JSON.stringify(binding)}.`;

@@ -3,16 +3,17 @@
  *
  * A binding does not show its class, and any call would start an object of an ordinary one. So a binding is called only
  * with a proof that it is replicated. A class's registry announces itself at the monitor of `RAFT_NODE`. A Worker
- * without that binding has the entries in its bucket. `RAFT_CLASSES` replaces both.
+ * without that binding has the entries in its bucket, and the list of its backup plan. `RAFT_CLASSES` replaces these.
  */
 
 import { type Env, hasStore, inJurisdiction, readClasses, readMembers } from "../../support/settings/env.ts";
 import { type GroupKind, objectName } from "../../node/protocol/calls.ts";
 import { monitorObject } from "../../node/protocol/monitor.ts";
 import type { ClassDescription } from "../../node/protocol/registry.ts";
+import { planInForce } from "../../group/backups/backup-plan.ts";
 import { askMonitor } from "../../group/base/monitor.ts";
 import { maxStatusMs } from "../../group/administration/node-status.ts";
-import { boundClasses, classBindings, hasObjects } from "./classes.ts";
+import { boundClasses, classBindings, hasObjects, type ObjectClass } from "./classes.ts";
 
 export interface ReplicatedBinding {
   readonly name: string;
@@ -58,6 +59,21 @@ function lastMember(env: Env): { readonly id: string } | undefined {
   }
 }
 
+/** Returns `boundClasses` without the store. */
+export async function applicationClasses(env: Env): Promise<readonly ObjectClass[]> {
+  const isStore = planInForce(env).classes?.includes("RAFT_NODE") !== true && (await runsStore(env));
+  return boundClasses(env).filter(({ name }) => name !== "RAFT_NODE" || !isStore);
+}
+
+/** Returns the bindings that the backup plan covers, one for each class. If the plan has no list, they can be of plain classes. */
+export async function plannedClasses(env: Env): Promise<readonly ObjectClass[]> {
+  const { classes } = planInForce(env);
+  const bound = classes
+    ? boundClasses(env).filter(({ name }) => classes.includes(name))
+    : await applicationClasses(env);
+  return bound.filter((one, at) => bound.findIndex(({ registry }) => registry.id === one.registry.id) === at);
+}
+
 export async function replicatedBindings(env: Env): Promise<ReplicatedBindings> {
   const others = classBindings(env).filter(([name]) => name !== "RAFT_NODE");
   const bound = others.map(([name, binding]) => ({ name, env: { ...env, RAFT_NODE: binding } }));
@@ -85,7 +101,10 @@ async function proofsOf(env: Env, bound: readonly ReplicatedBinding[]): Promise<
   // A Worker without the store serves this API for at least one replicated class.
   if (bound.length === 1) return [true];
   if (env.RAFT_BACKUPS === undefined) return bound.map(() => undefined);
-  return await Promise.all(boundClasses(env).map((one) => hasObjects(one).catch(() => undefined)));
+  const { classes = [] } = planInForce(env);
+  return await Promise.all(
+    boundClasses(env).map(async (one) => classes.includes(one.name) || (await hasObjects(one).catch(() => undefined))),
+  );
 }
 
 /** The health report shows an invalid list. */

@@ -7,7 +7,6 @@
  */
 
 import { type Env, isNamespace, localObjectBinding } from "../../support/settings/env.ts";
-import { plansClass } from "../../group/backups/backup-plan.ts";
 import { listBucket, putText } from "../../group/backups/bucket.ts";
 import { ignoringLock } from "../../support/platform/bucket-calls.ts";
 import { Registry } from "../../group/backups/registry.ts";
@@ -20,6 +19,8 @@ export interface ObjectClass {
    * The Worker's environment with this binding as `RAFT_NODE`. Calls with it reach the nodes of the class's objects.
    */
   readonly env: Env;
+  /** The Worker's environment as it is. */
+  readonly workerEnv: Env;
   readonly registry: Registry;
 }
 
@@ -34,12 +35,11 @@ const maxRelatives = 50;
 
 /**
  * Returns the Durable Object bindings of the application. A binding does not show whether its class is replicated, so
- * the result includes classes without replication. `RAFT_NODE` is the store's, unless the plan names it as a state machine.
+ * the result includes classes without replication. It also includes `RAFT_NODE`, which can have the store or a state machine.
  */
 export function classBindings(env: Env): readonly (readonly [name: string, binding: DurableObjectNamespace])[] {
-  const isOwn = (name: string): boolean => (name === "RAFT_NODE" ? plansClass(env, name) : name !== localObjectBinding);
   return Object.entries(env).flatMap(([name, binding]: [string, unknown]) =>
-    isNamespace(binding) && isOwn(name) ? [[name, binding] as const] : [],
+    isNamespace(binding) && name !== localObjectBinding ? [[name, binding] as const] : [],
   );
 }
 
@@ -53,6 +53,7 @@ export function boundClasses(env: Env): readonly ObjectClass[] {
   return classBindings(env).map(([name, binding]) => ({
     name,
     env: { ...env, RAFT_NODE: binding },
+    workerEnv: env,
     registry: Registry.of(bucket, binding),
   }));
 }

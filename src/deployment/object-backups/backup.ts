@@ -8,7 +8,8 @@
  * any (docs/internals/object-backups.md).
  */
 
-import { readBackupPlan } from "../../group/backups/backup-plan.ts";
+import { planInForce } from "../../group/backups/backup-plan.ts";
+import { readHorizonMs } from "../../group/backups/horizon.ts";
 import { deleteUnlocked } from "../../group/backups/bucket.ts";
 import { ignoringLock, isLocked } from "../../support/platform/bucket-calls.ts";
 import { ignoring } from "../../group/base/errors.ts";
@@ -21,6 +22,7 @@ import { idOf, isUnique } from "../../classes/calls/ids.ts";
 import { plainGroupOf } from "../../classes/calls/object-names.ts";
 import { otherExportText } from "../../classes/transfer/export-cut.ts";
 import type { BackupKind, Cover } from "./backup-kind.ts";
+import { superseded } from "./expiry.ts";
 
 export interface BackupJob {
   readonly registry: Registry;
@@ -42,12 +44,6 @@ interface Saved {
   readonly lastBackup: ObjectBackup;
   readonly round: number;
 }
-
-const dayMs = 86_400_000;
-/**
- * The most backups that are read in the search for expired ones, so that it takes one list however many an object has.
- */
-const maxExpired = 500;
 
 /**
  * Returns the new backup, or null if the group has no object to back up. If the backup fails, it stores a failure in
@@ -122,15 +118,9 @@ async function list(
 ): Promise<void> {
   const id = isWrapped && name !== null && !isUnique(name) && { id: String(idOf(target.env.RAFT_NODE, name)) };
   await registry.register({ group: target.group, name, ...id, state: "present", ...saved, ...kind.marks });
-  // No backup is deleted before a restore, which is about to read one of them. A locked backup is deleted once its lock
-  // has ended.
-  if (reason !== "before_restore") await deleteExpired(registry, target);
-}
-
-/** As for a group, the newest backup from before `keepDays` stays, because it has the state at that time. */
-async function deleteExpired(registry: Registry, { env, group }: Target): Promise<void> {
-  const horizonMs = Date.now() - readBackupPlan(env).keepDays * dayMs;
-  const old = (await registry.backups(group, maxExpired)).filter(({ timeMs }) => timeMs <= horizonMs);
-  const keys = old.slice(1).map((backup) => registry.backupKey(group, backup));
-  await deleteUnlocked(registry.bucket, keys.toReversed());
+  // This also serves a class that the plan leaves out, and that no trigger visits.
+  if (reason !== "manual") return;
+  const horizonMs = await readHorizonMs(registry.bucket, registry.id, planInForce(target.env).keepDays);
+  const keys = superseded(await registry.filesOf(target.group), horizonMs).map(({ key }) => key);
+  await deleteUnlocked(registry.bucket, keys);
 }

@@ -8,12 +8,15 @@
  * them here.
  */
 
-import { plansClass } from "../../group/backups/backup-plan.ts";
+import { planInForce } from "../../group/backups/backup-plan.ts";
 import { callBucket } from "../../group/backups/bucket.ts";
 import { ApiError, returning } from "../../group/base/errors.ts";
 import { missingForObjects } from "../health/class-findings.ts";
 import { maxStatusMs } from "../../group/administration/node-status.ts";
-import { boundClasses, hasObjects, type ObjectClass, relativesOf } from "../lookup/classes.ts";
+import { applicationClasses, replicatedBindings } from "../lookup/bindings.ts";
+import { askMonitor } from "../../group/base/monitor.ts";
+import type { ClassDescription } from "../../node/protocol/registry.ts";
+import { hasObjects, type ObjectClass, relativesOf } from "../lookup/classes.ts";
 import { earlierObjects } from "../health/predecessors.ts";
 import type { Registry } from "../../group/backups/registry.ts";
 import type { ObjectBackup, ObjectEntry } from "../../node/registry/entries.ts";
@@ -37,18 +40,25 @@ export interface FoundObject extends ListedObject {
   readonly kind: BackupKind;
 }
 
-/** The classes that have objects or backups, or that the plan names. */
+/** The classes that are known to be replicated, that have backups, or that the plan names. */
 export async function knownClasses(env: Env): Promise<readonly ObjectClass[]> {
-  const known = boundClasses(env).map(async (one) =>
-    plansClass(env, one.name) || (await hasObjects(one)) || (await relativesOf(one)).length > 0 ? [one] : [],
+  const { classes: named = [] } = planInForce(env);
+  const known = (await applicationClasses(env)).map(async (one) =>
+    named.includes(one.name) || (await isReplicated(one)) || (await relativesOf(one)).length > 0 ? [one] : [],
   );
   return (await Promise.all(known)).flat();
+}
+
+/** Whether the class is known to understand the calls for nodes. A plain Durable Object would take one for a request. */
+export async function isReplicated(found: ObjectClass): Promise<boolean> {
+  if (await hasObjects(found)) return true;
+  return (await replicatedBindings(found.workerEnv)).known.some(({ name }) => name === found.name);
 }
 
 export async function findClass(env: Env, name: string): Promise<ObjectClass> {
   const missing = missingForObjects(env);
   if (missing !== null) throw new ApiError("misconfigured", `The list and the backups of objects need ${missing}.`);
-  const found = boundClasses(env).find((one) => one.name === name);
+  const found = (await applicationClasses(env)).find((one) => one.name === name);
   if (found !== undefined) return found;
   const names = (await knownClasses(env)).map((one) => one.name).join(", ") || "none";
   throw new ApiError("not_found", `No such class. Use the name of its binding. This Worker has: ${names}.`);
@@ -91,10 +101,9 @@ export async function findObject(found: ObjectClass, target: Target, givenName?:
   const backups = (await Promise.all(registries.map((one) => one.backups(group))))
     .flat()
     .toSorted((one, other) => other.timeMs - one.timeMs);
-  // An object may exist without having registered yet, so we ask it. But we do so only if the class is known to be
-  // replicated, because an ordinary Durable Object would take that probe for a request.
-  const mayExist = entry === undefined && (backups.length > 0 || (await hasObjects(found)));
-  const kind = entry === undefined && mayExist ? await findKind(registries, group) : kindOf(entry);
+  // An object may exist without having registered yet, so we ask it.
+  const mayExist = entry === undefined && (backups.length > 0 || (await isReplicated(found)));
+  const kind = entry === undefined && mayExist ? await findKind(found, group, registries) : kindOf(entry);
   const state = entry?.state ?? (mayExist ? await askState(kind, target) : "absent");
   if (state === "absent" && backups.length === 0) {
     throw new ApiError("not_found", `${found.name} has no such object, and no backup of one.`);
@@ -112,7 +121,11 @@ export function kindOf(entry: ObjectEntry | undefined): BackupKind {
 }
 
 /** Returns the kind of a group whose entry may be missing, as in a new deployment, or after the bucket has lost keys. */
-export async function findKind(registries: readonly Registry[], group: string): Promise<BackupKind> {
+export async function findKind(
+  found: ObjectClass,
+  group: string,
+  registries: readonly Registry[] = [found.registry],
+): Promise<BackupKind> {
   for (const registry of registries) {
     const [first] = await registry.entries(1);
     // A list shows no kind if the metadata was dropped.
@@ -126,7 +139,8 @@ export async function findKind(registries: readonly Registry[], group: string): 
     });
     if (start !== undefined) return new Uint8Array(start)[0] === exportFormats.machine ? machineKind : classKind;
   }
-  return classKind;
+  const described = await askMonitor<ClassDescription>(found.env, { kind: "describe" });
+  return described?.kind === "machine" ? machineKind : classKind;
 }
 
 /**

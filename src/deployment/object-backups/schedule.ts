@@ -3,14 +3,17 @@
  *
  * A Worker can't list the objects of a class, so each changed object puts a notice into the R2 bucket. A trigger lists
  * the notices and the stored failures of earlier backups, and works through them in several concurrent "lanes", until
- * none is left or its time is up. It also checks a part of the older backups, in case they were deleted from the bucket
- * (docs/internals/object-backups.md).
+ * none is left or its time is up. It also checks a part of the older backups, in case they were deleted from the bucket,
+ * and continues the tour that deletes expired ones (docs/internals/object-backups.md).
  */
 
 import { backupTimeoutMs } from "../../store/backup/archive/schedule.ts";
-import { readBackupPlan } from "../../group/backups/backup-plan.ts";
+import { planInForce } from "../../group/backups/backup-plan.ts";
+import { dayMs, readHorizonMs } from "../../group/backups/horizon.ts";
+import type { TourState } from "../../group/backups/registry.ts";
 import { isLocked } from "../../support/platform/bucket-calls.ts";
 import { missingForObjects } from "../health/class-findings.ts";
+import { plannedClasses } from "../lookup/bindings.ts";
 import { boundClasses, type ObjectClass, publishClass } from "../lookup/classes.ts";
 import type { Notice } from "../../node/registry/entries.ts";
 import type { Env } from "../../support/settings/env.ts";
@@ -19,7 +22,8 @@ import { otherExportText } from "../../classes/transfer/export-cut.ts";
 import { plural } from "../../support/format.ts";
 import { type BackupJob, backUpObject } from "./backup.ts";
 import type { BackupKind } from "./backup-kind.ts";
-import { findKind, kindOf } from "./lookup.ts";
+import { findKind, isReplicated, kindOf } from "./lookup.ts";
+import { Tour } from "./tour.ts";
 
 /**
  * A trigger starts no further backup after `maxRunMs`, and runs `lanes` of them at once. The platform ends it after 15
@@ -27,6 +31,10 @@ import { findKind, kindOf } from "./lookup.ts";
  */
 const maxRunMs = 13 * 60_000;
 const lanes = 6;
+/** A tour that is due gets at least this much of each trigger's time, however many objects have changed. */
+const tourShareMs = 3 * 60_000;
+/** A file goes at most this long after it has expired, plus the time that a tour takes. */
+const tourEveryMs = dayMs / 2;
 const pageNotices = 1000;
 const maxFailures = 10_000;
 const reportEveryMs = 20_000;
@@ -51,31 +59,43 @@ const [pageEntries, maxIntact] = [1000, 100];
  * @param firedMs when the trigger began
  */
 export async function runObjectBackups(env: Env, firedMs = Date.now()): Promise<void> {
-  const { classes } = readBackupPlan(env);
-  if (classes.length === 0) return;
+  const { classes = [], keepDays } = planInForce(env);
   const missing = missingForObjects(env);
+  if (missing !== null && classes.length === 0) return;
   if (missing !== null) throw new Error(`the backups of ${classes.join(", ")} need ${missing}`);
-  const bound = boundClasses(env).filter(({ name }) => classes.includes(name));
+  const planned = await plannedClasses(env);
   const runs: ClassRun[] = [];
-  const intactShare = Math.ceil(maxIntact / bound.length);
-  for (const run of bound.map((one) => new ClassRun(one))) if (await run.open(intactShare)) runs.push(run);
+  const intactShare = Math.ceil(maxIntact / planned.length);
   const admit = oneLargeAtATime();
-  const waiting = new Set(runs);
-  const work = async (lane: number): Promise<void> => {
-    while (waiting.size > 0) {
-      for (const run of waiting) {
-        if (Date.now() - firedMs >= maxRunMs) return;
-        // Only one lane begins with the objects whose last backup failed, because each of them can take a whole
-        // timeout.
-        if (!(await run.backUpNext(lane === 0, admit))) waiting.delete(run);
+  for (const run of planned.map((one) => new ClassRun(one, keepDays, admit))) {
+    if (await run.open(intactShare)) runs.push(run);
+  }
+  const backUpUntil = async (endMs: number): Promise<void> => {
+    const waiting = new Set(runs);
+    const work = async (lane: number): Promise<void> => {
+      while (waiting.size > 0) {
+        for (const run of waiting) {
+          if (Date.now() >= endMs) return;
+          // Only one lane begins with the objects whose last backup failed, because each of them can take a whole
+          // timeout.
+          if (!(await run.backUpNext(lane === 0))) waiting.delete(run);
+        }
       }
-    }
+    };
+    // A lane throws if the bucket fails, or if the trigger has used up its subrequests.
+    const ends = await Promise.allSettled(Array.from({ length: lanes }, (_, lane) => work(lane)));
+    for (const end of ends) if (end.status === "rejected") throw end.reason;
   };
-  // A lane throws if the bucket fails, or if the trigger has used up its subrequests.
-  const ends = await Promise.allSettled(Array.from({ length: lanes }, (_, lane) => work(lane)));
-  for (const run of runs) await run.report(true);
-  for (const end of ends) if (end.status === "rejected") throw end.reason;
-  const unbound = classes.filter((name) => !bound.some((one) => one.name === name));
+  const endMs = firedMs + maxRunMs;
+  try {
+    await backUpUntil(endMs - tourShareMs);
+    const touring = runs.filter((run) => run.isTouring);
+    for (const [at, run] of touring.entries()) await run.goOnTour((endMs - Date.now()) / (touring.length - at));
+    await backUpUntil(endMs);
+  } finally {
+    for (const run of runs) await run.report(true);
+  }
+  const unbound = classes.filter((name) => !boundClasses(env).some((one) => one.name === name));
   const failures = [
     ...unbound.map((name) => `${name}: there is no such binding`),
     ...runs.flatMap((run) => run.summary),
@@ -96,6 +116,8 @@ function oneLargeAtATime(): NonNullable<BackupJob["admit"]> {
 /** The work of one trigger on one class. */
 class ClassRun {
   private readonly found: ObjectClass;
+  private readonly keepDays: number;
+  private readonly admit: NonNullable<BackupJob["admit"]>;
   private readonly startMs = Date.now();
   /** The notices of changed objects, and the failures of earlier backups. Both are by group, the oldest first. */
   private changed = new Map<string, Notice[]>();
@@ -105,6 +127,10 @@ class ClassRun {
   private loading: Promise<void> | undefined;
   private checkedTo: string | undefined;
   private publishedAs: string | undefined;
+  private publishing: Promise<void> | undefined;
+  private tour: TourState | undefined;
+  /** The objects that this trigger has begun to back up. */
+  private readonly visited = new Set<string>();
   private kind: BackupKind | undefined;
   private meetsLock = false;
   private reportedMs = 0;
@@ -112,8 +138,14 @@ class ClassRun {
   private failed = 0;
   private lastFailure = "";
 
-  constructor(found: ObjectClass) {
+  constructor(found: ObjectClass, keepDays: number, admit: ClassRun["admit"]) {
     this.found = found;
+    this.keepDays = keepDays;
+    this.admit = admit;
+  }
+
+  get isTouring(): boolean {
+    return (this.tour?.position ?? null) !== null;
   }
 
   get summary(): readonly string[] {
@@ -121,11 +153,13 @@ class ClassRun {
     return [`${plural(this.failed, "object")} of ${this.found.name}, such as ${this.lastFailure}`];
   }
 
-  /** Returns false if an earlier trigger is still at work. */
+  /** Returns false if an earlier trigger is still at work, or if the class may be a plain one. */
   async open(intactShare: number): Promise<boolean> {
     const { registry } = this.found;
     const last = await registry.lastRun();
     if (last?.hasEnded === false && Date.now() - last.timeMs < abandonedMs) return false;
+    if (last?.tour === undefined && !(await isReplicated(this.found))) return false;
+    this.tour = await this.dueTour(last?.tour);
     const failures = await registry.failures(maxFailures);
     this.retries = Map.groupBy(failures, ({ group }) => group);
     this.meetsLock = failures.some(({ reason }) => isLocked(reason));
@@ -133,21 +167,55 @@ class ClassRun {
     await this.load();
     await this.findLost(intactShare);
     this.reportedMs = Date.now();
-    if (this.changed.size + this.retries.size > 0) await this.publish();
+    if (this.changed.size + this.retries.size > 0) await (this.publishing = this.publish());
     return true;
   }
 
   /** Returns false if no object is left. */
-  async backUpNext(prefersRetry: boolean, admit: NonNullable<BackupJob["admit"]>): Promise<boolean> {
+  async backUpNext(prefersRetry: boolean): Promise<boolean> {
     while (this.changed.size === 0 && this.cursor !== undefined) await (this.loading ??= this.load());
-    const { changed, retries, found, meetsLock } = this;
+    const { changed, retries } = this;
     const [group] = ((prefersRetry && retries.size > 0) || changed.size === 0 ? retries : changed).keys();
-    if (group === undefined) return false;
+    if (group !== undefined) await this.backUp(group);
+    return group !== undefined;
+  }
+
+  /** Continues the tour for at most this time. */
+  async goOnTour(durationMs: number): Promise<void> {
+    const { registry } = this.found;
+    const endMs = Date.now() + durationMs;
+    const hasTime = (): boolean => Date.now() < endMs;
+    const horizonMs = await readHorizonMs(registry.bucket, registry.id, this.keepDays);
+    const backUp = async (group: string): Promise<void> => {
+      if (this.visited.has(group)) return;
+      await (this.publishing ??= this.publish());
+      await this.backUp(group);
+    };
+    const tour = new Tour(this.found, { horizonMs, adopts: this.tour?.adopts === true, lanes, hasTime, backUp });
+    while (this.tour?.position && hasTime()) {
+      const { startMs, adopts, hasGaps } = this.tour;
+      const position = await tour.step(this.tour.position);
+      this.tour = { startMs, position, adopts, hasGaps: hasGaps || (adopts && tour.hasGaps) };
+      if (Date.now() - this.reportedMs >= reportEveryMs) await this.report(false);
+    }
+  }
+
+  /** Returns the last tour, unless it has ended and the next one is due. */
+  private async dueTour(last: TourState | undefined): Promise<TourState> {
+    const everyMs = last?.hasGaps === true ? 0 : Math.min(tourEveryMs, (this.keepDays * dayMs) / 2);
+    if (last !== undefined && (last.position !== null || Date.now() - last.startMs < everyMs)) return last;
+    const adopts = last === undefined || last.hasGaps || (await this.found.registry.loss()) !== undefined;
+    return { startMs: Date.now(), position: { list: "files", after: "" }, adopts, hasGaps: false };
+  }
+
+  private async backUp(group: string): Promise<void> {
+    const { changed, retries, found, meetsLock, admit } = this;
+    this.visited.add(group);
     const notices = [changed, retries].flatMap((queue) => queue.get(group) ?? []);
     for (const queue of [changed, retries]) queue.delete(group);
     const target = classTarget(found.env, group, backupTimeoutMs);
     const { registry } = found;
-    const kind = this.kind ?? (await findKind([registry], group));
+    const kind = this.kind ?? (await findKind(found, group));
     const outcome = await backUpObject({ registry, kind, target, reason: "plan", notices, meetsLock, admit });
     if (!(outcome instanceof Error)) this.saved += outcome === null ? 0 : 1;
     else if (outcome.message !== otherExportText) {
@@ -155,13 +223,12 @@ class ClassRun {
       this.lastFailure = `${group}: ${outcome.message}`;
     }
     if (Date.now() - this.reportedMs >= reportEveryMs) await this.report(false);
-    return true;
   }
 
   report(hasEnded: boolean): Promise<void> {
     this.reportedMs = Date.now();
-    const { reportedMs: timeMs, saved, checkedTo, publishedAs } = this;
-    return this.found.registry.putRun({ timeMs, saved, hasEnded, checkedTo, publishedAs });
+    const { reportedMs: timeMs, saved, checkedTo, publishedAs, tour } = this;
+    return this.found.registry.putRun({ timeMs, saved, hasEnded, checkedTo, publishedAs, tour });
   }
 
   /**

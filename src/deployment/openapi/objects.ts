@@ -42,10 +42,7 @@ const lastRun = objectOf({
   time: text,
   saved: whole,
   failed: counted,
-  waiting: described(
-    whole,
-    "Registered objects that await a backup, counted up to 10,000. One that is older than the bucket registers at its next call.",
-  ),
+  waiting: described(whole, "Registered objects that await a backup, counted up to 10,000."),
   failures: listOf(objectOf({ ...address, reason: text })),
 });
 const leftBehind = described(

@@ -7,8 +7,8 @@ import { type Env, isIdentifier } from "../../support/settings/env.ts";
 export interface BackupPlan {
   /** Names and patterns, as `groupsNamed` expands them. */
   readonly groups: readonly string[];
-  /** The bindings of replicated classes and of state machines. */
-  readonly classes: readonly string[];
+  /** The bindings of replicated classes and of state machines. Missing for all of them. */
+  readonly classes?: readonly string[];
   /** How often all keys are copied. Between two copies, changes are recorded. */
   readonly copyEveryDays: number;
   /** Any state since then can be restored. */
@@ -27,23 +27,26 @@ const rules = {
   keepDays: days,
 };
 
+const defaults = { copyEveryDays: 1, keepDays: 30, groups: ["default", "*"] };
+
 /** Throws `misconfigured` for an invalid plan. */
 export function readBackupPlan(env: Pick<Env, "RAFT_BACKUP_PLAN">): BackupPlan {
-  const given = readFields(env.RAFT_BACKUP_PLAN, "RAFT_BACKUP_PLAN", rules, invalidPlan);
-  return { copyEveryDays: 1, keepDays: 30, groups: ["default", "*"], classes: [], ...given };
+  return { ...defaults, ...readFields(env.RAFT_BACKUP_PLAN, "RAFT_BACKUP_PLAN", rules, invalidPlan) };
 }
 
-/**
- * Whether the plan names this binding. An invalid plan backs up nothing, so this returns false for one. The health report
- * shows what is invalid, and that must not prevent a look at the objects or a restore.
- */
-export function plansClass(env: Env, binding: string): boolean {
+/** In place of an invalid plan, this returns one that saves everything and lets nothing expire, with the `mistake`. */
+export function planInForce(env: Pick<Env, "RAFT_BACKUP_PLAN">): BackupPlan & { readonly mistake?: string } {
   try {
-    return readBackupPlan(env).classes.includes(binding);
+    return readBackupPlan(env);
   } catch (error) {
-    if (error instanceof ApiError) return false;
-    throw error;
+    if (!(error instanceof ApiError)) throw error;
+    const mistake = `${error.message}. Until that is corrected, everything is backed up, and no backup expires.`;
+    return { ...defaults, keepDays: Number.POSITIVE_INFINITY, mistake };
   }
+}
+
+export function plansClass(env: Env, binding: string): boolean {
+  return planInForce(env).classes?.includes(binding) ?? true;
 }
 
 function invalidPlan(message: string): ApiError {

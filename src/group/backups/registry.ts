@@ -1,12 +1,15 @@
 /** The registry of a class or a state machine as backups, restores and reports use it: with its lists, failures and runs. */
 
-import { bucketFailed, listBucket, putText } from "./bucket.ts";
-import { ignoringLock } from "../../support/platform/bucket-calls.ts";
+import { bucketFailed, deleteUnlocked, listBucket, putText } from "./bucket.ts";
+import { ignoringLock, maxCallKeys } from "../../support/platform/bucket-calls.ts";
 import {
+  backupForm,
   encodeName,
+  maxBackups,
   type Notice,
   type ObjectBackup,
   type ObjectEntry,
+  entryPositionOf,
   RegistryEntries,
   registryIdOf,
   stampOf,
@@ -20,6 +23,31 @@ export interface FailedBackup extends Notice {
   readonly reason: string;
 }
 
+/** A backup of an object, or the record of its deletion. */
+export interface ObjectFile {
+  readonly key: string;
+  readonly group: string;
+  readonly timeMs: number;
+  readonly reason: ObjectBackup["reason"] | "deleted";
+}
+
+/** A tour goes through the files of a class, and then through its entries. `after` is a group or a position, or empty. */
+export interface TourPosition {
+  readonly list: "files" | "entries";
+  readonly after: string;
+}
+
+/** The last tour through a class. */
+export interface TourState {
+  readonly startMs: number;
+  /** Null once it has ended. */
+  readonly position: TourPosition | null;
+  /** Whether it looks for objects that have never had a backup. */
+  readonly adopts: boolean;
+  /** Whether the next one must do so. */
+  readonly hasGaps: boolean;
+}
+
 /** The work of one cron trigger on the class. */
 export interface Run {
   /** When it last reported. */
@@ -30,10 +58,15 @@ export interface Run {
   readonly checkedTo?: string | undefined;
   /** The name of the binding under which a trigger has last published the class. */
   readonly publishedAs?: string | undefined;
+  /** Release 0.10.0 drops it, and the next trigger then begins a first tour. */
+  readonly tour?: TourState | undefined;
 }
 
 const maxReasonLength = 300;
 const noticeForm = /\/(\d{13})-(\w+)\/([^/]+)$/;
+
+/** The record of a deletion sorts behind the backups, so it does not get in the way of a search for the first one. */
+const deletionForm = /^deleted-(\d{13})$/;
 
 const randomTag = (): string => crypto.randomUUID().slice(0, 8);
 
@@ -92,6 +125,59 @@ export class Registry extends RegistryEntries {
   newBackup(reason: ObjectBackup["reason"]): Omit<ObjectBackup, "bytes"> {
     const timeMs = Math.floor(Date.now());
     return { id: `${stampOf(timeMs)}-${reason}-${randomTag()}`, timeMs, reason, registry: this.id };
+  }
+
+  /**
+   * Returns all files of the next objects in the bucket's order, each object's oldest first. `last` is the last of these objects, or
+   * null at the end of the class.
+   */
+  async files(after: string): Promise<{ byGroup: Map<string, readonly ObjectFile[]>; last: string | null }> {
+    const prefix = `${this.folder}backups/`;
+    // The digit follows the slash in ASCII.
+    const page = await listBucket(
+      this.bucket,
+      { prefix, ...(after && { startAfter: `${prefix}${after}0` }) },
+      maxCallKeys,
+    );
+    const byGroup: Map<string, readonly ObjectFile[]> = Map.groupBy(this.filesIn(page), ({ group }) => group);
+    const last = page[maxCallKeys - 1]?.key.slice(prefix.length).split("/", 1)[0] ?? null;
+    if (last !== null) byGroup.set(last, await this.filesOf(last));
+    return { byGroup, last };
+  }
+
+  /** The oldest first. */
+  async filesOf(group: string): Promise<readonly ObjectFile[]> {
+    return this.filesIn(await listBucket(this.bucket, { prefix: `${this.folder}backups/${group}/` }, maxBackups));
+  }
+
+  /** Skips foreign keys, so that they are never deleted. */
+  private filesIn(listed: readonly R2Object[]): ObjectFile[] {
+    const files = listed.flatMap(({ key }) => {
+      const [group = "", ...rest] = key.slice(`${this.folder}backups/`.length).split("/");
+      const [, stamp, reason = "deleted"] = backupForm.exec(rest.join("/")) ?? deletionForm.exec(rest.join("/")) ?? [];
+      return stamp === undefined ? [] : { key, group, timeMs: Number(stamp), reason: reason as ObjectFile["reason"] };
+    });
+    return files.toSorted((one, other) => one.timeMs - other.timeMs);
+  }
+
+  /** Records that a user has deleted the object by this time, from which its backups get their `keepDays`. */
+  async addDeletion(group: string, entry: ObjectEntry | undefined, timeMs: number): Promise<void> {
+    await putText(this.bucket, `${this.folder}backups/${group}/deleted-${stampOf(timeMs)}`, "");
+    if (entry !== undefined) await this.register({ ...entry, state: "deleted", isExpiring: true });
+  }
+
+  /** Deletes the other keys that name an object. Returns false if a bucket lock has kept one. */
+  forget(group: string, entry: ObjectEntry | undefined): Promise<boolean> {
+    // The hash leads to the entry, so it goes last.
+    const names = [
+      `inherited/${group}`,
+      `names/${entry === undefined ? group : entryPositionOf(entry)}`,
+      `hashes/${group}`,
+    ];
+    return deleteUnlocked(
+      this.bucket,
+      names.map((name) => this.folder + name),
+    );
   }
 
   /** Whether the object was ever restored from a backup of another deployment. */

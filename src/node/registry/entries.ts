@@ -38,6 +38,8 @@ export interface ObjectEntry {
   readonly state: "present" | "deleted" | "moved";
   /** Set for a group of a user's state machine. */
   readonly isMachine?: true;
+  /** Set for a deleted object whose deletion has its record among the backups. */
+  readonly isExpiring?: true;
   readonly lastBackup?: ObjectBackup;
   /** The round of notices that the last backup has begun. Release 0.5.0 does not store this field. */
   readonly round?: number;
@@ -55,9 +57,9 @@ export interface Notice {
  * kB for each key (R2 docs, "Limits"). The name of a longer entry is only in the body.
  */
 const maxListedLength = 4000;
-const maxBackups = 20_000;
+export const maxBackups = 20_000;
 const lossShownMs = 7 * 86_400_000;
-const backupForm = new RegExp(`^(\\d{13})-(${backupReasons.join("|")})-\\w+$`);
+export const backupForm = new RegExp(`^(\\d{13})-(${backupReasons.join("|")})-\\w+$`);
 
 export const stampOf = (timeMs: number): string => String(Math.floor(timeMs)).padStart(13, "0");
 
@@ -69,7 +71,7 @@ export const maxPrefixLength = 64;
 export const encodeName = (name: string): string => encodeURIComponent(name.slice(0, maxPrefixLength).toWellFormed());
 
 /** The key of an entry begins with its name, so that a list finds a prefix. */
-function positionOf({ group, name }: ObjectEntry): string {
+export function entryPositionOf({ group, name }: ObjectEntry): string {
   return name === null || name === group ? group : `${encodeName(name)},${group}`;
 }
 
@@ -105,6 +107,7 @@ export class RegistryEntries {
   async register(given: ObjectEntry): Promise<boolean> {
     const known = await this.entry(given.group);
     const entry = { ...known, ...given, name: given.name ?? known?.name ?? null };
+    if (entry.state !== "deleted") delete entry.isExpiring;
     if (JSON.stringify(entry) !== JSON.stringify(known)) await this.putEntry(entry, known?.name !== entry.name);
     return known !== undefined;
   }
@@ -112,7 +115,7 @@ export class RegistryEntries {
   private async putEntry(entry: ObjectEntry, hasNewName: boolean): Promise<void> {
     const text = JSON.stringify(entry);
     const listed = encodeURI(text).length <= maxListedLength ? text : JSON.stringify({ ...entry, name: null });
-    const position = positionOf(entry);
+    const position = entryPositionOf(entry);
     await this.put(`${this.folder}names/${position}`, text, { entry: encodeURI(listed) });
     if (position === entry.group) return;
     if (hasNewName) await this.put(`${this.folder}hashes/${entry.group}`, JSON.stringify(position));

@@ -73,6 +73,10 @@ export class FakeBucket {
     return [...this.sorted];
   }
 
+  stored(key: string): Stored {
+    return this.objects.get(key)!;
+  }
+
   /** The operator deletes all keys, or those that match. Locked ones stay. */
   empty(keys = /^/): void {
     for (const key of this.keys) if (keys.test(key) && !this.isLocked(key)) this.remove(key);

@@ -107,15 +107,12 @@ test("keeps the regions of nodes that may have data", async () => {
   expect(read(folder, "wrangler.toml").vars).toEqual({ ...vars, RAFT_HISTORY: { keepRevisions: 100_000 } });
 });
 
-test("--backups adds the store's groups to the plan of a project that began with a class", async () => {
+test("--backups writes no list into the plan of a project that began with a class", async () => {
   const settings = wranglerToml("app", { template: "replicated", layout: presets.asia });
   const source = readFileSync("docs/template/replicated/src/worker.ts", "utf8");
   const folder = project({ "wrangler.toml": settings, "src/worker.ts": source });
   expect(await add(folder, { backups: true, console: true })).not.toContain("/store/");
-  expect(read(folder, "wrangler.toml").vars?.["RAFT_BACKUP_PLAN"]).toMatchObject({
-    classes: ["NOTES"],
-    groups: ["default", "*"],
-  });
+  expect(read(folder, "wrangler.toml").vars?.["RAFT_BACKUP_PLAN"]).toEqual({ keepDays: 30 });
 });
 
 test("--free adds no limits, and neither does the next run", async () => {

@@ -247,7 +247,8 @@ test.each([
 ])("health warns of a plan with %s", async (_, settings) => {
   server = new BackupClient(new FakeNamespace(["n1"]), settings);
   await raftctl("put a 1");
-  expect(await (await server.send("GET", "/v1/deployment/health")).text()).toContain("No backups are made");
+  const text = "RAFT_BACKUPS" in settings ? "everything is backed up, and no backup expires" : "No backups are made";
+  expect(await (await server.send("GET", "/v1/deployment/health")).text()).toContain(text);
 });
 
 test("one command saves all groups, and one restores them in a new deployment", async () => {
@@ -301,7 +302,7 @@ test("accept-empty changes nothing in groups that serve", async () => {
   expect(await raftctl("accept-empty --all-groups")).toMatch(/_system serves already[^]*orders._p2.1 serves already/);
 });
 
-test("backup --all-groups leaves out a group that awaits its restore", async () => {
+test("backup --all-groups fails for a group that awaits its restore, and saves the others", async () => {
   // Fake nodes never ask the bucket.
   const served = fetch;
   vi.stubGlobal("fetch", async (address: string, init: RequestInit) => {
@@ -309,7 +310,7 @@ test("backup --all-groups leaves out a group that awaits its restore", async () 
     const error = { code: "awaits_restore", message: "orders._p2.0 has started empty.", ambiguous: false };
     return Response.json({ error }, { status: 503 });
   });
-  expect(await raftctl("backup --all-groups")).toMatch(/left out.*orders._p2.0/);
+  expect(await raftctl("backup --all-groups", 6)).toMatch(/orders._p2.0 has started empty/);
   expect((await bucket.list({ prefix: "orders._p2.0/" })).objects).toEqual([]);
   expect((await bucket.list({ prefix: "orders._p2.1/" })).objects).not.toEqual([]);
 });

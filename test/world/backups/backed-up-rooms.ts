@@ -97,7 +97,7 @@ export class Bucket {
   exported(): string[] {
     return this.calls
       .splice(0)
-      .flatMap((call) => /^put .*\/backups\/(.+)\//.exec(call)?.[1] ?? [])
+      .flatMap((call) => /^put .*\/backups\/(.+)\/\d/.exec(call)?.[1] ?? [])
       .toSorted();
   }
 }
@@ -176,6 +176,15 @@ export class Rooms extends World {
     await this.request(() => run(this.env));
     await this.sleep(2000);
     return this.r2.exported();
+  }
+
+  /** Later calls come from an isolate that knows no leader and no position. */
+  replaceIsolate(): void {
+    this.env = this.envOf(this.actor.name);
+  }
+
+  inWorker<Result>(work: (env: Env) => Promise<Result>): Promise<Result> {
+    return this.request(() => work(this.env));
   }
 
   http(path: string, method = "GET", headers = {}): Promise<Body> {

@@ -370,18 +370,20 @@ describe("the objects of a class", () => {
       }
     }));
 
-  test.each(["read", "written"])("report for a week that idle ones may be lost, once one of them is %s", (use) =>
-    play(new Rooms(Room), async (world) => {
-      await world.say("1", "idle", "used");
-      await world.backUp();
-      world.r2.fake.replace();
-      await world.sleep(hour);
-      await (use === "read" ? world.lines("used") : world.say("2", "used"));
-      await world.sleep(2000);
-      expect([await world.backUp(), await world.findings()]).toEqual([["used"], ["backup_failed"]]);
-      await world.sleep(7 * day);
-      expect(await world.findings()).toEqual([]);
-    }),
+  test.each(["read", "written"])(
+    "are saved again after a loss of the bucket, which is reported for a week once one is %s",
+    (use) =>
+      play(new Rooms(Room), async (world) => {
+        await world.say("1", "idle", "used");
+        await world.backUp();
+        world.r2.fake.replace();
+        await world.sleep(hour);
+        await (use === "read" ? world.lines("used") : world.say("2", "used"));
+        await world.sleep(2000);
+        expect([await world.backUp(), await world.findings()]).toEqual([["idle", "used"], ["backup_failed"]]);
+        await world.sleep(7 * day);
+        expect(await world.findings()).toEqual([]);
+      }),
   );
 
   test("report that a lifecycle rule has deleted an idle one, while only another one is called", () =>

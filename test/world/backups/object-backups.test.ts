@@ -29,8 +29,8 @@ describe.each([
       await world.sleep(600_000);
       const { requests } = world.bill();
       await world.sleep(2 * dayMs);
-      // The check reads the registry of the class.
-      expect([await world.backUp(), await world.findings(), world.bill().requests]).toEqual([[], [], requests + 1]);
+      // The tour and the health check each read the registry of the class.
+      expect([await world.backUp(), await world.findings(), world.bill().requests]).toEqual([[], [], requests + 2]);
       const shown = { state: "present", changed: false, quiescent: true, nodes: { length: 3 }, backups: { length: 2 } };
       for (let look = 0; look < 2; look += 1) {
         expect(await world.http("objects/ROOM/object?name=a")).toMatchObject(shown);
@@ -343,19 +343,13 @@ describe("a move with backup and restore --all-groups", () => {
       expect(await world.raftctl("backup --all-groups")).toMatch(/"a" has failed.*1 object saved.*exit 6/s);
     }));
 
-  test("names a class outside the plan", () =>
-    play(new Rooms(Room, { vars: { RAFT_BACKUP_PLAN: {} } }), async (world) => {
+  test("fails for a class outside the plan", () =>
+    play(new Rooms(Room, { vars: { RAFT_BACKUP_PLAN: { classes: [] } } }), async (world) => {
       await world.say("1", "a");
-      expect(await world.raftctl("backup --all-groups")).toMatch(/ROOM is left out.*RAFT_BACKUP_PLAN.*exit 0/s);
+      expect(await world.raftctl("backup --all-groups")).toMatch(/ROOM is left out.*RAFT_BACKUP_PLAN.*exit 6/s);
+      expect(await world.backUp()).toEqual([]);
     }));
 });
-
-test("the table of classes says that its counts miss objects that are older than the bucket", () =>
-  play(new Rooms(Room), async (world) => {
-    await world.say("1", "a");
-    await world.backUp();
-    expect(await world.raftctl("objects")).toMatch(/WAITING.*last called before the bucket was bound/s);
-  }));
 
 test("the error for an unknown class suggests no binding of a plain one", () =>
   play(new Rooms(Room), async (world) => {
@@ -422,7 +416,7 @@ test("a restore names the backup of an earlier one, and takes the hash that heal
 test("with a mistyped plan, the classes are listed and health names the field", () =>
   play(new Rooms(Room, { vars: { RAFT_BACKUP_PLAN: { class: ["ROOM"] } } }), async (world) => {
     await world.say("1", "a");
-    expect(await world.http("objects")).toMatchObject({ has_store: false, classes: [{ planned: false }] });
+    expect(await world.http("objects")).toMatchObject({ has_store: false, classes: [{ planned: true }] });
     expect((await world.http("deployment/health")).findings).toMatchObject([
       { text: expect.stringMatching(/\bclass\b/) as unknown },
     ]);
@@ -484,7 +478,7 @@ test("backups expire after keepDays, except the one with the state at that time"
     for (const text of ["1", "2", "3"]) {
       await world.say(text, "a");
       await world.backUp();
-      await world.sleep(40 * dayMs);
+      await world.sleep(20 * dayMs);
     }
     await world.backUp();
     const { backups } = await world.http("objects/ROOM/object?name=a");

@@ -8,6 +8,7 @@
  *     shop/20261224T180000Z/leases-….ndjson.gz      renewals of leases
  *     shop/20261224T180000Z/settings.json           the group's nodes and settings
  *     shop/restores/….json                          the progress of a restore
+ *     shop/deleted/…                                the epoch and the time of a deletion of the group
  *
  * There is no index. `list` builds each `Backup` from the custom metadata of these objects.
  *
@@ -87,6 +88,12 @@ export interface Restored {
   readonly counts?: ImportCounts;
 }
 
+/** All groups of this name up to `epoch` had been deleted by `timeMs`. */
+export interface Deletion {
+  readonly epoch: number;
+  readonly timeMs: number;
+}
+
 const partDigits = 6;
 /** The number of digits of 2^53, so that names have the order of revisions. */
 const revisionDigits = 16;
@@ -95,7 +102,7 @@ const revisionDigits = 16;
  * out, because an operator's copy of an object under another name has the same metadata.
  */
 const ownName =
-  /^(?:\d{8}T\d{6}Z\/(?:(?:keys|since|leases)-\d+\.ndjson\.gz|(?:settings|matched|lost)\.json)|restores\/[^/]+\.json)$/;
+  /^(?:\d{8}T\d{6}Z\/(?:(?:keys|since|leases)-\d+\.ndjson\.gz|(?:settings|matched|lost)\.json)|restores\/[^/]+\.json|deleted\/\d+-\d+)$/;
 
 /** The group whose backups an archive shows. */
 export interface Owner {
@@ -123,10 +130,10 @@ export class Archive {
   readonly epoch: number;
   /** Whether it shows the backups of deleted groups with this name instead of the group's own. */
   readonly isFormer: boolean;
+  readonly bucket: R2Bucket;
   /** The epoch of the last deleted group with this name, or 0. */
   private readonly formerEpoch: number;
   private readonly isCertain: boolean;
-  private readonly bucket: R2Bucket;
   private readonly group: string;
   private readonly folder: string;
   /** The cached listing of the folder, after `listOnce`. */
@@ -400,6 +407,25 @@ export class Archive {
     await this.deleteAll(all.filter(({ uploaded }) => uploaded.getTime() < beforeMs).toSorted(byUpload));
   }
 
+  async deletions(): Promise<readonly Deletion[]> {
+    return (await this.described()).flatMap(({ key }) => {
+      const [, epoch, timeMs] = /^deleted\/(\d+)-(\d+)$/.exec(key.slice(this.folder.length)) ?? [];
+      return epoch === undefined ? [] : { epoch: Number(epoch), timeMs: Number(timeMs) };
+    });
+  }
+
+  addDeletion(deletion: Deletion): Promise<void> {
+    return putText(this.bucket, this.deletionKey(deletion), "");
+  }
+
+  async forgetDeletions(deletions: readonly Deletion[]): Promise<void> {
+    await this.deleteAll(deletions.map((one) => ({ key: this.deletionKey(one) })));
+  }
+
+  private deletionKey({ epoch, timeMs }: Deletion): string {
+    return `${this.folder}deleted/${epoch}-${timeMs}`;
+  }
+
   /**
    * Deletes a backup. Does nothing if the epoch is uncertain, because the backup may then be that of a deleted group.
    */
@@ -477,7 +503,7 @@ export class Archive {
    * Returns false if a bucket lock protects one of the objects. That object stays until a later backup finds it
    * unlocked.
    */
-  private async deleteAll(objects: readonly Listed[]): Promise<boolean> {
+  private async deleteAll(objects: readonly Pick<Listed, "key">[]): Promise<boolean> {
     const names = objects.map(({ key }) => key);
     if (!(await deleteUnlocked(this.bucket, names))) return false;
     this.listing &&= this.listing.filter(({ key }) => !names.includes(key));

@@ -96,6 +96,8 @@ export interface Changes {
    * object has only expiries. It equals `revision` if the causes are unknown.
    */
   readonly written: number;
+  /** Whether they only create keys, so that they leave no deleted or overwritten value in the backup. False if it is unknown. */
+  readonly onlyAdds: boolean;
 }
 
 /** The state of the copy at the end of a part, from the metadata of that part. */
@@ -183,6 +185,7 @@ export function writeChanges({
   keys,
   changedKeys,
   written,
+  onlyAdds,
 }: Omit<Changes, "name">): Record<string, string> {
   const counts = { changed: String(changedKeys), ...(keys !== null && { keys: String(keys) }) };
   return {
@@ -191,6 +194,7 @@ export function writeChanges({
     written: String(written),
     time: String(timeMs),
     ...counts,
+    ...(onlyAdds && { adds: "true" }),
     ...writeClock(lagMs, stampMs),
   };
 }
@@ -221,7 +225,7 @@ export function readRenewalTimes(name: string, { from, to, at, time, lag }: Reco
 /** Null for an object without changes. */
 export function readChanges(
   name: string,
-  { since, until, time, lag, stamp, keys, changed, written }: Record<string, string>,
+  { since, until, time, lag, stamp, keys, changed, written, adds }: Record<string, string>,
 ): Changes | null {
   if (since === undefined || until === undefined) return null;
   const counts = { keys: keys === undefined ? null : Number(keys), changedKeys: Number(changed ?? 0) };
@@ -230,6 +234,7 @@ export function readChanges(
     since: Number(since),
     revision: Number(until),
     written: Number(written ?? until),
+    onlyAdds: adds === "true",
     timeMs: Number(time),
     lagMs: readMs(lag),
     stampMs: readMs(stamp),

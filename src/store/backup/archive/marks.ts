@@ -26,7 +26,7 @@ export async function markSaved(
   savedRevision: number,
 ): Promise<void> {
   const retention = retentionOf(settings) ?? readHistoryLimit(target.env);
-  if (retention.kind === "forever" || isPlanned(target.env, target.group) !== true) return;
+  if (retention.kind === "forever" || !isPlanned(target.env, target.group)) return;
   // If the stored mark is behind by at most a tenth of the retention, it delays no compaction. A group with few writes
   // then needs no new mark.
   const slack = retention.kind === "revisions" ? retention.revisions / 10 : 0;

@@ -85,6 +85,13 @@ export async function readEpoch(cluster: ClusterClient, target: Target): Promise
   return (await readLastGroup(cluster, target)).epoch;
 }
 
+/** The epoch of the last group with this name that a user has deleted. Undefined if there is none, or if that is not certain. */
+export async function readDeletedEpoch(cluster: ClusterClient, target: Target): Promise<number | undefined> {
+  const { epoch, formerEpoch, isDeleted, isCertain } = await readLastGroup(cluster, target);
+  if (!isCertain) return undefined;
+  return isDeleted ? epoch : formerEpoch;
+}
+
 /**
  * Reads the epoch from the directory and from the nodes, and takes the higher one. The directory can be behind after
  * its forced recovery, and the nodes can be behind in a new deployment.

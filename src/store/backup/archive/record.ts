@@ -97,11 +97,13 @@ class Recorder {
       const part = new CompressedExport({ group: this.group, since, revision: last, timeMs }, lagMs);
       const changed = new Set<KeyText>();
       let revision: number | null = since;
+      let onlyAdds = true;
       // An object ends with a whole revision.
       while (revision === null || revision === since || (revision < last && !part.isLarge)) {
         const next = await this.nextItems(watch, revision);
         await this.add(part, next.items);
         for (const { key } of next.items) changed.add(latin1FromBytes(key));
+        onlyAdds &&= next.items.every(({ version }) => version === 1);
         revision = next.reached;
       }
       // The platform may end this call after any object. So an object that ends before the present revision gets the
@@ -109,7 +111,7 @@ class Recorder {
       const partial = { keys: null, stampMs: null, timeMs: Math.max(before.timeMs + 1, this.lastChangeMs + lagMs) };
       const end = revision === last ? this.present : partial;
       const state = { revision, timeMs: end.timeMs, stampMs: end.stampMs, keys: end.keys };
-      const changes = { since, ...state, lagMs, changedKeys: changed.size, written: this.written };
+      const changes = { since, ...state, lagMs, changedKeys: changed.size, written: this.written, onlyAdds };
       await this.archive.putChanges(this.backup.id, await part.finish(), changes);
       since = revision;
     }

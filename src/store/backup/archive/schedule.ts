@@ -17,25 +17,25 @@ import { type Ask, foundIn } from "../../service/answers.ts";
 import type { Target } from "../../../group/base/target.ts";
 import { deploymentTarget, storeTarget } from "../../service/store-target.ts";
 import { type Env, systemGroup } from "../../../support/settings/env.ts";
-import { idempotencyWindowMs } from "../../model/limits.ts";
-import { recordsIn } from "../../model/restore-records.ts";
 import { encodeQuery } from "../../model/query-codec.ts";
 import type { MemberSpecification } from "../../../node/protocol/calls.ts";
 import { withScheduledMemory } from "../archive-memory.ts";
 import { Archive, isWhole, otherBackupText } from "./archive.ts";
-import { type Backup, hasPresentFormat, hasState, lastOf } from "./backup.ts";
+import { type Backup, hasPresentFormat, lastOf } from "./backup.ts";
 import { completeCopy, newCopy } from "./copy.ts";
 import { deploymentOf, isOfOtherDeployment, withoutLaterDeployments } from "./deployment.ts";
+import { expireAll, groupsWithFiles, readStoreHorizonMs } from "./expiry.ts";
 import { markSaved } from "./marks.ts";
 import { openArchive, readEpoch } from "./open-archive.ts";
 import { hasLastState, isOfLostGroup, nodeHasLastState } from "./own-state.ts";
-import { type BackupPlan, readBackupPlan } from "../../../group/backups/backup-plan.ts";
+import { type BackupPlan, planInForce } from "../../../group/backups/backup-plan.ts";
+import { dayMs } from "../../../group/backups/horizon.ts";
+import { isPlanned } from "../../service/planned-groups.ts";
 import { askLeader, type Present, readPresent, readStampMs } from "./present.ts";
 import { recordChanges } from "./record.ts";
 import { hasNewRenewals, renewalsIntactUntilMs } from "./renewals.ts";
 import { setupOf } from "../restore/succession.ts";
 
-const dayMs = 24 * 60 * 60 * 1000;
 /**
  * A new copy is due when this many keys have changed since the last one, because a restore keeps all of those in
  * memory.
@@ -57,15 +57,15 @@ const noteEveryMs = 20_000;
 const lanes = 6;
 
 /**
- * Backs up the system group and the groups of the plan that have changed, the longest unsaved first. Throws an `Error` that names the groups whose
- * backup failed, so that the platform shows the trigger as failed.
+ * Backs up the system group and the groups of the plan that have changed, the longest unsaved first, and deletes their expired backups.
+ * Throws an `Error` that names the groups whose backup failed, so that the platform shows the trigger as failed.
  */
 export async function runBackups(env: Env): Promise<void> {
   const { RAFT_BACKUPS: bucket, RAFT_BACKUP_PLAN: given } = env;
   // The trigger may exist for other work, so a deployment without any backup settings is not an error.
   if (bucket === undefined && given === undefined) return;
   if (bucket === undefined) throw new Error("the Worker's configuration has no bucket with the binding RAFT_BACKUPS");
-  const plan = readBackupPlan(env);
+  const plan = planInForce(env);
   // Maintenance is used to move to another deployment. Both then have the bucket, and a group may be half restored, so
   // nothing is backed up.
   if (isInMaintenance(env)) return;
@@ -84,6 +84,7 @@ export async function runBackups(env: Env): Promise<void> {
       plan.groups.filter((name) => !name.endsWith("*")),
     );
   });
+  const horizonMs = await readStoreHorizonMs(env, bucket, plan.keepDays);
   const outcomes: BackupOutcome[] = [];
   let notedAtMs = Date.now();
   const waiting = [{ group: systemGroup, hasFailed: false }, ...(await byBackupAge(env, planned))];
@@ -97,7 +98,7 @@ export async function runBackups(env: Env): Promise<void> {
     for (let group = take(lane); group !== undefined; group = take(lane)) {
       try {
         const target = deploymentTarget(env, group, backupTimeoutMs);
-        outcomes.push(await backUpIfChanged(cluster, { ...target, directoryError }, bucket, plan));
+        outcomes.push(await backUpIfChanged(cluster, { ...target, directoryError }, bucket, plan, horizonMs));
       } catch (error) {
         // Another run is backing up the same group and is ahead of this one. It continues, and notes the outcome.
         if (error instanceof ApiError && error.message === otherBackupText) continue;
@@ -111,7 +112,11 @@ export async function runBackups(env: Env): Promise<void> {
       await noteBackups(env, outcomes.splice(0));
     }
   };
-  await Promise.all(Array.from({ length: lanes }, (_, lane) => run(lane)));
+  const ofDeleted = directoryError === undefined ? expireDeleted(cluster, env, bucket, horizonMs, fail) : undefined;
+  await Promise.all([
+    ...Array.from({ length: lanes }, (_, lane) => run(lane)),
+    ofDeleted?.catch((error: unknown) => fail("the list of deleted groups", error)),
+  ]);
   await noteBackups(env, outcomes);
   if (failures.length > 0) throw new Error(`backups failed: ${failures.join("; ")}`);
 }
@@ -121,24 +126,51 @@ async function backUpIfChanged(
   target: Target,
   bucket: R2Bucket,
   plan: BackupPlan,
+  horizonMs: number,
 ): Promise<BackupOutcome> {
   const { group } = target;
   // Only a name that the plan spells out can be mistyped. The matches of its patterns come from the directory.
   if (plan.groups.includes(group)) await requireCreated(cluster, target, bucket);
   const archive = await openArchive(cluster, target, bucket);
   await archive.listOnce();
-  if (!(await isStored(cluster, target, archive))) {
-    const present = await readPresent(cluster, target);
+  if (!(await isStored(cluster, target, archive, plan))) {
+    const present = await readPresent(cluster, target).catch(async (error: unknown) => {
+      // A lost group keeps its last backup, but not the earlier ones.
+      if (hasCode(error, "awaits_restore")) await expireAll(cluster, target, archive, horizonMs);
+      throw error;
+    });
     // The state of a group that has started empty must neither become the newest backup nor make the real ones expire.
     const hasStartedEmpty = present.revision <= 1 && (await archive.list()).some((one) => lastOf(one).revision > 1);
     if (hasStartedEmpty) return backupMade(group, archive.epoch);
     await withScheduledMemory(present.sizeBytes, (memory) => {
       // After a wait for memory, the group may have compacted that revision.
       const isRecent = Date.now() - present.timeMs < 1000;
-      return backUp(cluster, { ...target, memory }, archive, plan, isRecent ? present : undefined);
+      return backUp(cluster, { ...target, memory }, archive, plan.copyEveryDays, isRecent ? present : undefined);
     });
   }
+  await expireAll(cluster, target, archive, horizonMs);
   return backupMade(group, archive.epoch);
+}
+
+/** Visits the deleted groups of the plan that still have files. */
+async function expireDeleted(
+  cluster: ClusterClient,
+  env: Env,
+  bucket: R2Bucket,
+  horizonMs: number,
+  fail: (subject: string, error: unknown) => void,
+): Promise<void> {
+  const deleted = (await listGroups(cluster, env, "deleted", true)).filter((group) => isPlanned(env, group));
+  for (const group of rotated(await groupsWithFiles(bucket, deleted))) {
+    // All its backups are of former groups. None is deleted before the directory and the nodes have confirmed that.
+    const archive = new Archive(bucket, group, { epoch: Number.POSITIVE_INFINITY, isCertain: true });
+    try {
+      await archive.listOnce();
+      await expireAll(cluster, deploymentTarget(env, group, backupTimeoutMs), archive, horizonMs);
+    } catch (error) {
+      fail(group, error);
+    }
+  }
 }
 
 /**
@@ -169,13 +201,7 @@ async function plannedGroups(
   names: readonly string[],
   mayBeStale = !names.some((name) => name.endsWith("*")),
 ): Promise<readonly string[]> {
-  const listed: string[] = [];
-  const directory = new GroupDirectory(cluster, { env, timeoutMs: backupTimeoutMs });
-  for (let after: string | null = null, isFirst = true; isFirst || after !== null; isFirst = false) {
-    const page: GroupPage = await directory.page("present", after, pageGroups, mayBeStale);
-    listed.push(...page.groups);
-    after = page.next;
-  }
+  const listed = await listGroups(cluster, env, "present", mayBeStale);
   const groups = new Set(
     names.flatMap((name) => {
       const named = groupsNamed(name, listed);
@@ -183,11 +209,30 @@ async function plannedGroups(
       return named.length > 0 || name.endsWith("*") ? named : name;
     }),
   );
-  // If the monitor does not respond, the groups are backed up in this order, and the platform may end the trigger
-  // before the last one. So the list begins at a random group.
-  const all = [...groups];
-  const first = Math.floor(Math.random() * all.length);
-  return [...all.slice(first), ...all.slice(0, first)];
+  // If the monitor does not respond, the groups are backed up in this order.
+  return rotated([...groups]);
+}
+
+/** The platform may end the trigger before the last group, so each run begins with another one. */
+function rotated(groups: readonly string[]): readonly string[] {
+  const first = groups.length === 0 ? 0 : Math.floor(Math.random() * groups.length);
+  return [...groups.slice(first), ...groups.slice(0, first)];
+}
+
+async function listGroups(
+  cluster: ClusterClient,
+  env: Env,
+  folder: "present" | "deleted",
+  mayBeStale: boolean,
+): Promise<readonly string[]> {
+  const listed: string[] = [];
+  const directory = new GroupDirectory(cluster, { env, timeoutMs: backupTimeoutMs });
+  for (let after: string | null = null, isFirst = true; isFirst || after !== null; isFirst = false) {
+    const page: GroupPage = await directory.page(folder, after, pageGroups, mayBeStale);
+    listed.push(...page.groups);
+    after = page.next;
+  }
+  return listed;
 }
 
 /** Whether the bucket has lost an object that only a new copy can replace. */
@@ -195,10 +240,13 @@ function hasLosses(backup: Backup): boolean {
   return !isWhole(backup) || Number.isFinite(renewalsIntactUntilMs(backup));
 }
 
-/** Whether nothing has changed since the last backup. Does not wake an idle group. */
-async function isStored(cluster: ClusterClient, target: Target, archive: Archive): Promise<boolean> {
+/** Whether the last backup has the present state, and can stay the last one. Does not wake an idle group. */
+async function isStored(cluster: ClusterClient, target: Target, archive: Archive, plan: BackupPlan): Promise<boolean> {
   const [newest] = await archive.list();
   if (newest === undefined || hasLosses(newest)) return false;
+  // The values that its changes have replaced or deleted stay in the bucket until a later copy lets it expire.
+  const hasFormerValues = newest.changes.some(({ onlyAdds }) => !onlyAdds);
+  if (hasFormerValues && Date.now() - newest.timeMs >= plan.copyEveryDays * dayMs) return false;
   const last = lastOf(newest);
   const isAt = async (member: MemberSpecification, isFirst: boolean): Promise<boolean> => {
     const ask: Ask = (query) =>
@@ -225,13 +273,13 @@ async function isStored(cluster: ClusterClient, target: Target, archive: Archive
 
 /**
  * Returns a backup with the present state. Completes an interrupted copy, records what has changed since the newest copy,
- * and makes a new copy if one is due or has lost a part. Deletes backups that are no longer needed.
+ * and makes a new copy if one is due or has lost a part.
  */
 export async function backUp(
   cluster: ClusterClient,
   target: Target,
   archive: Archive,
-  { copyEveryDays, keepDays }: Pick<BackupPlan, "copyEveryDays" | "keepDays">,
+  copyEveryDays: number,
   justRead?: Present,
 ): Promise<Backup> {
   const present = justRead ?? (await readPresent(cluster, target));
@@ -258,22 +306,12 @@ export async function backUp(
     const begun = await newCopy(archive, present, begins, deploymentOf(target.env));
     await completeCopy(cluster, target, archive, begun, present);
   }
-  const backups = await archive.list();
-  const newest = backups.find(({ after }) => after === null) as Backup;
+  const newest = (await archive.list()).find(({ after }) => after === null) as Backup;
   const { status } = await cluster.leaderStatus(target);
   // If a bucket lock prevents the settings from being replaced, only a new copy can store the current ones.
   const hasSetup = await archive.putSetup(newest.id, setupOf(status));
-  if (!hasSetup && copyEveryDays > 0) return await backUp(cluster, target, archive, { copyEveryDays: 0, keepDays });
+  if (!hasSetup && copyEveryDays > 0) return await backUp(cluster, target, archive, 0);
   await markSaved(cluster, target, status.settings, lastOf(newest).revision);
-  const horizonMs = Date.now() - keepDays * dayMs;
-  const own = backups.filter((backup) => !isOfOtherDeployment(backup, target.env));
-  // Without its backup, a running or interrupted restore would leave its target between two states.
-  const resumableMs = Date.now() - idempotencyWindowMs;
-  const unfinished = recordsIn(status.settings.marks, "unfinished");
-  const due = expired(own, horizonMs).filter((backup) => !unfinished.some((state) => hasState(backup, state)));
-  const inUse = due.length > 0 ? await archive.restoredSince(resumableMs) : new Set();
-  for (const { id } of due) if (!inUse.has(id)) await archive.delete(id);
-  await archive.forgetRestores(Math.min(horizonMs, resumableMs));
   return newest;
 }
 
@@ -343,18 +381,4 @@ async function inPresentFormat(
 /** A copy that has lost its last part looks like an interrupted one, but only a finished copy gets changes and settings. */
 async function wasFinished(archive: Archive, { id, changes }: Backup): Promise<boolean> {
   return changes.length > 0 || (await archive.setup(id).catch(ignoring("invalid_body"))) !== null;
-}
-
-/**
- * Returns the backups that are not needed to restore a moment from `beforeMs` on. The newest whole backup from before
- * that time stays, because it has the first such moments. Later incomplete backups stay too, because an operator may be
- * putting their objects back.
- */
-function expired(backups: readonly Backup[], beforeMs: number): readonly Backup[] {
-  // The ids have another order than the times if an operator has renamed a backup.
-  const byTime = backups.toSorted((one, other) => other.timeMs - one.timeMs);
-  const oldest = byTime.findIndex((backup) => backup.timeMs <= beforeMs && isWhole(backup));
-  const kept = new Set(oldest < 0 ? byTime : byTime.slice(0, oldest + 1));
-  const [newest] = backups;
-  return backups.filter((backup) => backup !== newest && !kept.has(backup));
 }

@@ -79,6 +79,7 @@ export async function deriveMetadata(
     keys: null,
     changedKeys: keys,
     written: revision,
+    onlyAdds: false,
   };
   return { ...writeChanges(changes), group: header.group };
 }

@@ -16,8 +16,8 @@ import { hasLastState } from "../archive/own-state.ts";
 import { backUp } from "../archive/schedule.ts";
 import type { ErrorMessage } from "../../../group/base/advice.ts";
 
-/** With these settings, `backUp` makes no new copy because of the last one's age, and no backup expires. */
-const withoutPlan = { copyEveryDays: Number.POSITIVE_INFINITY, keepDays: Number.POSITIVE_INFINITY };
+/** As `copyEveryDays`, so that `backUp` makes no new copy because of the last one's age. */
+const withoutPlan = Number.POSITIVE_INFINITY;
 
 /**
  * Brings the backup of a group up to date. Returns false for a group without a backup. Throws an `ApiError` if the

@@ -13,7 +13,8 @@ import { isWhole } from "../archive/archive.ts";
 import { type Backup, lastOf } from "../archive/backup.ts";
 import { withArchiveMemory } from "../archive-memory.ts";
 import { permittedArchive } from "../archive/open-archive.ts";
-import { readBackupPlan } from "../../../group/backups/backup-plan.ts";
+import { expireOwn, readStoreHorizonMs } from "../archive/expiry.ts";
+import { planInForce } from "../../../group/backups/backup-plan.ts";
 import { unlessLost } from "../restore/point-checks.ts";
 import { changeRecords, readUnfinished, unfinishedWarnings } from "../restore/target-records.ts";
 import { recordsIn, removing } from "../../model/restore-records.ts";
@@ -58,10 +59,13 @@ async function makeBackup({ cluster, target }: GroupRequest): Promise<Response> 
   const archive = await permittedArchive(cluster, target);
   const patient = { ...target, timeoutMs: Math.max(target.timeoutMs, backupTimeoutMs) };
   return await withArchiveMemory("imports", patient, async () => {
-    const backup = await backUp(cluster, patient, archive, readBackupPlan(target.env));
+    const { copyEveryDays, keepDays, mistake } = planInForce(target.env);
+    const backup = await backUp(cluster, patient, archive, copyEveryDays);
+    const horizonMs = await readStoreHorizonMs(target.env, archive.bucket, keepDays);
+    await expireOwn(cluster, patient, archive, horizonMs);
     await noteBackups(target.env, [backupMade(target.group, archive.epoch)]);
     const unfinished = await unlessLost(readUnfinished(new StoreClient(cluster, target)));
-    const [warning] = unfinishedWarnings(target.group, unfinished);
+    const [warning = mistake] = unfinishedWarnings(target.group, unfinished);
     return jsonResponse(201, { ...backupJson(backup), ...(warning !== undefined && { warning }) }, undefined);
   });
 }

@@ -2,11 +2,10 @@
  * `backup`: saves a group, its partitions or all groups to a file or to the bucket of the server.
  *
  * `--group shop` can mean an ordinary group, the partitions of that name, or both. A backup saves both if both are in
- * use. With `--all-groups`, the objects of the replicated classes in `RAFT_BACKUP_PLAN` are saved too.
+ * use. With `--all-groups`, objects and state machines are saved too.
  */
 
 import type { Command } from "commander";
-import { RaftError } from "../../../client/index.ts";
 import { type Context, contextOf, parseCount } from "../context.ts";
 import { CliError, exitCode } from "../exit.ts";
 import { isStandard, statOf } from "../files/paths.ts";
@@ -31,7 +30,7 @@ export function addBackupCommands(program: Command): void {
     .option("-y, --yes", "with a file: do not ask")
     .option("--list", "print the backups in the bucket")
     .option("--former", "with --list: backups of deleted groups that had this name")
-    .option("--all-groups", "save every group and the objects of the planned classes to the bucket");
+    .option("--all-groups", "save every group, object and state machine to the bucket, or fail");
   addPartitionsFlag(backup).action(async (path: string | undefined, flags: BackupFlags) => {
     if (flags.list === true) await listName(backup, flags);
     else if (path !== undefined) await saveNameToFile(backup, path, flags);
@@ -43,16 +42,8 @@ export function addBackupCommands(program: Command): void {
 }
 
 function saveAllGroups(command: Command): Promise<void> {
-  const inGroups = (): Promise<void> => forEachGroup(command, (context) => saveUnlessAwaited(labelled(context)));
+  const inGroups = (): Promise<void> => forEachGroup(command, (context) => saveToBucket(labelled(context), true));
   return inGroupsAndObjects(command, inGroups, savingObjects);
-}
-
-/** Saves a group, unless it has started empty and awaits its restore. */
-async function saveUnlessAwaited(context: Context): Promise<void> {
-  await saveToBucket(context, true).catch((error: unknown) => {
-    if (!(error instanceof RaftError) || error.code !== "awaits_restore") throw error;
-    context.output.note(`The group is left out. ${error.message}`, "red");
-  });
 }
 
 async function listName(command: Command, flags: BackupFlags): Promise<void> {

@@ -2,7 +2,7 @@
  * Extends `backup --all-groups` and `restore --all-groups` to the objects of the planned classes.
  *
  * A deployment can have Durable Objects of replicated classes beside the groups of its store, and a move to a new
- * deployment must take them along. A class is planned if `RAFT_BACKUP_PLAN` lists it. Objects that are deleted or moved
+ * deployment must take them along. A class is planned unless a list in `RAFT_BACKUP_PLAN` omits it. Objects that are deleted or moved
  * to a plain class are left out.
  */
 
@@ -29,6 +29,8 @@ interface Visit extends Context {
 interface Operation {
   /** Completes a line such as "3 objects saved". */
   readonly done: string;
+  /** Whether the command fails if it has left out a class or an object. It then also covers objects that the bucket doesn't list. */
+  readonly isExhaustive?: true;
   /** Returns false if it has skipped the object. */
   readonly run: (visit: Visit) => Promise<boolean>;
 }
@@ -42,9 +44,11 @@ const pageObjects = 1000;
  */
 export const savingObjects: Operation = {
   done: "saved to the bucket",
-  async run({ connection, className, object: { group, state }, options, warn }) {
-    if (state === "absent") warn("is left out, because it was never restored from an earlier deployment.");
-    if (state !== "present") return false;
+  isExhaustive: true,
+  async run({ connection, className, object: { group, state }, options }) {
+    if (state === "absent") {
+      throw new CliError("It is left out, because it was never restored from an earlier deployment.", exitCode.refused);
+    }
     await connection.administer((admin) => admin.backUpObject(className, { group }, options));
     return true;
   },
@@ -153,12 +157,16 @@ async function inClasses(command: Command, found: ObjectClasses, operation: Oper
   const context = contextOf(command);
   const planned = found.classes.filter((one) => one.planned).map((one) => one.class);
   noteOmissions(found, context);
-  if (planned.length === 0) return;
+  const unplanned = found.classes.filter((one) => !one.planned).map((one) => one.class);
+  const registered = operation.isExhaustive && found.has_bucket ? await listRegistered(context) : undefined;
+  const leftOut = operation.isExhaustive ? [...new Set([...unplanned, ...(registered?.missing ?? [])])] : [];
+  if (planned.length + leftOut.length === 0) return;
   const options = { timeoutMs: command.optsWithGlobals<{ timeout?: number }>().timeout, signal: untilInterrupted() };
   const failed: string[] = [];
   let hasChanged = found.has_store;
   for (const className of planned) {
-    const tally = await inClass({ ...context, className, options }, operation);
+    const others = registered?.groups.get(className);
+    const tally = await inClass({ ...context, className, options }, operation, { others });
     if (tally.failed > 0) failed.push(className);
     hasChanged ||= tally.mayHaveChanged;
   }
@@ -173,6 +181,31 @@ async function inClasses(command: Command, found: ObjectClasses, operation: Oper
       "Repeat the command, or use `raftctl objects` for each of them.",
     );
   }
+  if (leftOut.length > 0) {
+    const hint =
+      unplanned.length > 0
+        ? "Remove `classes` from RAFT_BACKUP_PLAN, or save single objects with `raftctl objects backup`."
+        : "`raftctl status --all` says why they can't be listed.";
+    throw new CliError(`Objects of ${leftOut.join(", ")} are left out.`, exitCode.ambiguous, hint);
+  }
+}
+
+/** Returns the groups of the health registries by binding, and the bindings whose groups are unknown. */
+async function listRegistered({
+  connection,
+}: Context): Promise<{ groups: Map<string, Set<string>>; missing: string[] }> {
+  const [groups, missing] = [new Map<string, Set<string>>(), [] as string[]];
+  for (let after: string | null | undefined; after !== null;) {
+    const asked = { after, limit: pageObjects };
+    const page = await connection.administer((admin) => admin.listRegisteredGroups(asked));
+    for (const { group: name } of page.groups) {
+      const [group = "", binding = "RAFT_NODE"] = name.split("/").toReversed();
+      groups.getOrInsertComputed(binding, () => new Set()).add(group);
+    }
+    missing.push(...page.missing);
+    after = page.next;
+  }
+  return { groups, missing };
 }
 
 function noteOmissions(found: ObjectClasses, { output }: Context): void {
@@ -181,7 +214,7 @@ function noteOmissions(found: ObjectClasses, { output }: Context): void {
     output.note(`${one.class} is left out, because it is not among the classes of RAFT_BACKUP_PLAN.`, "yellow");
   }
   for (const name of others) {
-    const causes = "Its class is plain or unused.";
+    const causes = "Its class is plain or unused. If not, list it in RAFT_CLASSES.";
     output.note(`${name} is left out, because it has no registered objects. ${causes}`, "yellow");
   }
   if (maintenance === "store" && classes.length > 0) {
@@ -197,7 +230,13 @@ export async function inClass(
   {
     prefix,
     chosen,
-  }: { readonly prefix?: string | undefined; readonly chosen?: readonly ListedObject[] | undefined } = {},
+    others = new Set(),
+  }: {
+    readonly prefix?: string | undefined;
+    readonly chosen?: readonly ListedObject[] | undefined;
+    /** Groups that the list may lack. Those that it has are removed from the set. */
+    readonly others?: Set<string> | undefined;
+  } = {},
 ): Promise<{ readonly failed: number; readonly mayHaveChanged: boolean }> {
   const { connection, output, className, options } = place;
   let [done, failed, isInDoubt] = [0, 0, false];
@@ -217,16 +256,20 @@ export async function inClass(
     try {
       if (await operation.run({ ...place, object, warn })) done += 1;
     } catch (error) {
-      fail(title, error);
+      // The health registry also has groups that were only looked at.
+      if (!others.has(object.group) || !(error instanceof RaftError) || error.code !== "not_found") fail(title, error);
     }
   };
   const visitListed = async (): Promise<void> => {
     for (let after: string | null | undefined; after !== null;) {
       const asked = { ...options, ...(prefix !== undefined && { prefix }), after, limit: pageObjects };
       const page = await connection.administer((admin) => admin.listObjects(className, asked));
+      for (const { group } of page.objects) others.delete(group);
       await inLanes(page.objects, visit, className);
       after = page.next;
     }
+    const unlisted = [...others].map((group) => ({ name: null, group, state: "present", last_backup: null }) as const);
+    if (unlisted.length > 0) await inLanes(unlisted, visit, className);
   };
   try {
     await (chosen === undefined ? visitListed() : inLanes(chosen, visit, className));

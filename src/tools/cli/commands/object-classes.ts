@@ -10,13 +10,6 @@ import type { Connection } from "../connection.ts";
 import { formatCount, plural } from "../../../support/format.ts";
 import type { Output } from "../terminal/output.ts";
 
-/**
- * The note below the counts of objects. A Worker can't list the objects of a class. It knows only the objects that have
- * registered in the bucket, so the counts miss any that have not.
- */
-const uncounted =
-  "Objects that were last called before the bucket was bound are neither counted nor backed up. Call each once.";
-
 /** Returns the classes if a call has failed because the Worker has no store. Otherwise it rethrows the error of that call. */
 export async function classesInstead(connection: Connection, error: unknown): Promise<ObjectClasses> {
   if (!(error instanceof RaftError) || error.code !== "not_found") throw error;
@@ -34,7 +27,6 @@ export async function printClasses({ classes, has_bucket: hasBucket }: ObjectCla
   await output.table([["CLASS", "BACKUPS", "LAST RUN", "SAVED", "FAILED", "WAITING"], ...rows]);
   if (!hasBucket) output.note("To list and back up objects, bind an R2 bucket as RAFT_BACKUPS.", "yellow");
   else if (classes.length === 0) output.note("No object has registered yet.");
-  else output.note(uncounted);
   for (const one of classes) {
     for (const { name, group, reason } of one.last_run?.failures ?? []) {
       output.note(`${one.class} ${JSON.stringify(name ?? group)} was not saved: ${reason}`, "yellow");

@@ -38,11 +38,7 @@ export function addBackups(config: Document<WranglerConfig>, entries: readonly E
     const { path, own, all, workerName } = scope;
     const hasTrigger = entries.every(isHandled) && (all.triggers?.crons ?? []).length > 0;
     if (!hasTrigger && overrides(scope, "triggers")) config.append([...path, "triggers", "crons"], cron);
-    config.setDefault([...path, "vars", "RAFT_BACKUP_PLAN"], { groups: ["default", "*"], keepDays: 30 });
-    // A project that began with a replicated class has a plan for that class only.
-    if (Object.hasOwn(own.vars?.["RAFT_BACKUP_PLAN"] ?? {}, "classes")) {
-      config.setDefault([...path, "vars", "RAFT_BACKUP_PLAN", "groups"], ["default", "*"]);
-    }
+    config.setDefault([...path, "vars", "RAFT_BACKUP_PLAN"], { keepDays: 30 });
     if (own.r2_buckets?.some(({ binding }) => binding === "RAFT_BACKUPS")) continue;
     const jurisdiction = own.vars?.["RAFT_JURISDICTION"];
     config.append([...path, "r2_buckets"], {

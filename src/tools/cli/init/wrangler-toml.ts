@@ -103,7 +103,7 @@ binding = "RAFT_BACKUPS"
 bucket_name = "${workerName}-backups"
 ${jurisdiction === undefined ? "" : `jurisdiction = "${jurisdiction}"\n`}`;
   if (template !== "store") {
-    return hasBucket ? `${common}RAFT_BACKUP_PLAN = { classes = ["${binding}"], keepDays = 30 }\n${bucket}` : common;
+    return hasBucket ? `${common}RAFT_BACKUP_PLAN = { keepDays = 30 }\n${bucket}` : common;
   }
   const store = `${common}# Only \`raftctl group put NAME\` creates a group beside "default", so a mistyped name creates none.
 RAFT_ACCESS = { createGroupsByUse = false }
@@ -115,7 +115,7 @@ RAFT_HISTORY = { keepRevisions = 100_000 }
 binding = "RAFT_VERSION"
 `;
   if (!hasBucket) return store + others;
-  return `${store}RAFT_BACKUP_PLAN = { groups = ["default", "*"], copyEveryDays = 1, keepDays = 30 }
+  return `${store}RAFT_BACKUP_PLAN = { copyEveryDays = 1, keepDays = 30 }
 # For the metrics of requests by status and token. It costs a call in five seconds for each busy isolate.
 RAFT_COUNT_REQUESTS = true
 ${others}${bucket}`;

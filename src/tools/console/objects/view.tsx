@@ -108,8 +108,6 @@ function Plan({ class: className, planned, last_run: run }: ObjectClass): VNode 
         {planned ? "backs up the objects that have changed" : "does not back up its objects"}.
         {run !== null && ` On ${formatTime(run.time)} it saved ${plural(run.saved, "object")}.`}
         {run !== null && run.waiting > 0 && ` ${plural(run.waiting, "object is", "objects are")} waiting for a backup.`}
-        {planned &&
-          " Objects that were last called before the bucket was bound are neither listed nor backed up. Call each once."}
       </p>
       {run !== null && run.failed > 0 && (
         <details class="notice bad">

@@ -1,4 +1,4 @@
-/** The backup plan covers every group by default, and a mistake in it is refused by name. */
+/** The backup plan covers every group by default, and a mistake in it is named, and stops no backup. */
 
 import { expect, test } from "vitest";
 import { runBackups } from "../../../../src/store/backup/archive/schedule.ts";
@@ -12,10 +12,11 @@ test.each<[unknown, string]>([
   [{ keepDays: 0 }, "keepDays"],
   [{ keepdays: 7 }, "keepdays"],
   [{ toString: 7 }, "toString"],
-])("%j gets misconfigured", async (plan, name) => {
+])("with %j, a backup is made and names the mistake", async (plan, name) => {
   const client = new BackupClient(new FakeNamespace(["n1"]), { RAFT_BACKUPS: fakeBucket(), RAFT_BACKUP_PLAN: plan });
   expect(await client.post("/v1/backups")).toMatchObject({
-    error: { code: "misconfigured", message: expect.stringContaining(name) as string },
+    complete: true,
+    warning: expect.stringContaining(name) as string,
   });
 });
 
