@@ -432,7 +432,7 @@ export class ClassHost<Started extends Engine = Engine> {
       clients: liveClients(limitedEnv, this.own.id.name ?? ""),
       circumstances: () => circumstances(env),
       failed: (method, error) => this.report("method_failed", { method, reason: thrownText(error) }),
-      effectGivenUp: (effect, reason) => this.report("effect_failed", { effect, reason }),
+      effectFailed: (report) => this.report("effect_failed", report),
       confirmEffects: () => this.bindings.confirm(),
       callQueue: () => leftCalls,
       makeEffects: (queue) => effects.check(queue),

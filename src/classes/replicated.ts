@@ -10,7 +10,7 @@ import { DurableObject } from "cloudflare:workers";
 import { workerEnv } from "../support/platform/worker-runtime.ts";
 import { ClassHost } from "./class-host.ts";
 import { commandEngine } from "./instance/command-engine.ts";
-import type { Effect } from "./effects/effect.ts";
+import { type Effect, thenOf } from "./effects/effect.ts";
 import { keepHandler, readsError, taken } from "./instance/class-members.ts";
 import { hibernationError } from "./base/hibernation.ts";
 import type { Clock, CommandContext } from "./base/parts.ts";
@@ -199,7 +199,8 @@ export abstract class Replicated<Environment = unknown> extends DurableObject<En
    */
   protected after(effect: Effect): string {
     const { parts, command } = this.#recording("after");
-    if (effect.then !== undefined) this.#requireMethod(effect.then);
+    const then = thenOf(effect);
+    if (then !== undefined) this.#requireMethod(then[0]);
     this.#host.bindings.require(effect);
     return parts.effects.add(effect, command);
   }

@@ -33,6 +33,8 @@ export interface ObjectStatus {
    * it was first due. The leader logs each error as `method_failed`.
    */
   readonly failing?: NonNullable<NodeStatus["failingSchedule"]>;
+  /** A summary of all effects, schedules and the alarm that are failing or set aside. Missing if there are none. */
+  readonly failingWork?: NonNullable<NodeStatus["failingWork"]>;
   /** Each member with its own status, or with the reason why it has given none. */
   readonly nodes: readonly (MemberSpecification & {
     readonly status: NodeStatus | null;
@@ -115,10 +117,11 @@ async function status(target: Target): Promise<ObjectStatus> {
       : { ...member, status: null, reason: report.startFailure ?? report.reason };
   const refusals = nodes.flatMap((node) => describe(node).status?.unseenRefusal ?? []);
   const [refusal] = refusals.toSorted((one, other) => other.atMs - one.atMs);
-  const failing = newest?.status.failingSchedule;
+  const { failingSchedule: failing, failingWork } = newest?.status ?? {};
   return {
     ...(refusal !== undefined && { refusal }),
     ...(failing !== undefined && { failing }),
+    ...(failingWork !== undefined && { failingWork }),
     group: target.group,
     leader: newest?.status.role === "leader" ? newest.status.id : null,
     nodes: nodes.map(describe),

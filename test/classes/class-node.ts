@@ -82,7 +82,7 @@ export class ClassNode {
       circumstances: () => ({ timeMs: this.nowMs, seed: new Uint8Array(seedBytes).fill(this.index % 256), hosts: [] }),
       makeEffects: () => {},
       clients: { changed: () => {}, receive: async () => {}, refused: () => {}, updateTables: async () => {} },
-      effectGivenUp: (id, reason) => this.failures.push(`${id}: ${reason}`),
+      effectFailed: ({ effect, outcome, reason }) => this.failures.push(`${effect} ${outcome}: ${reason}`),
       failed: (method, error) => this.failures.push(`${method}: ${thrownText(error)}`),
     };
     this.machine = new ClassMachine(this.sql, this.object);

@@ -19,7 +19,7 @@ test.each([
   expect(() => encodeResult({ kind: "threw", error: argument }, "add", 1e6)).toThrow("add() threw more than");
   expect(() => encodeForPut(argument)).toThrow("more bytes than a row can have");
   const effect = { service: "OTHER", call: "get" };
-  const due = { target: "", number: 1, id: "", effect, endsMs: 0, tries: 1 };
+  const due = { target: "", number: 1, id: "", effect, endsMs: 0, tries: 1, terms: {}, method: "got" };
   const { value } = await tryEffect(due, { OTHER: { get: () => argument } });
   expect(decodeValue(value)).toEqual(new RangeError("The response has more than 1000000 bytes."));
   class Keeper extends TestClass {
@@ -51,8 +51,9 @@ test("a value that repeats a text is neither cloned nor given to a queue", async
   }
   expect(() => encodeForPut(new Texts())).toThrow("more bytes than a row can have");
   const effect = { queue: "JOBS", message: new Texts().all };
-  const due = { target: "", number: 1, id: "", effect, endsMs: 0, tries: 1 };
-  expect(await tryEffect(due, { JOBS: { send: () => Promise.resolve() } })).toMatchObject({ kind: "impossible" });
+  const due = { target: "", number: 1, id: "", effect, endsMs: 0, tries: 1, terms: {}, method: "got" };
+  const { value } = await tryEffect(due, { JOBS: { send: () => Promise.resolve() } });
+  expect(decodeValue(value)).toMatchObject({ kind: "final", message: "the message is too large for a queue" });
 });
 
 test("a buffer that a result has twice counts once", () => {

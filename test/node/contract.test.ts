@@ -19,6 +19,7 @@ test("only the hooks of the package's own state machines are hidden from users",
     | "unseenRefusal"
     | "awaitRows"
     | "failingSchedule"
+    | "failingWork"
     | "queryOrWait"
     | "startup";
   expectTypeOf<Exclude<keyof HostedMachine, keyof StateMachine>>().toEqualTypeOf<OfEnvelopes | OfStore | OfClasses>();

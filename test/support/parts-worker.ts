@@ -141,7 +141,16 @@ async function act(env: Env, action: string, [name = "", ...args]: string[]): Pr
   if (action === "copy") return await shops.get(args[0] ?? "").$admin.restore(await shops.get(name).$admin.export());
   if (action === "try") {
     const effect = args[0] as unknown as PlainEffect;
-    const due = { target: "", number: 1, id: name, effect, endsMs: Date.now() + 60_000, tries: 1 };
+    const due = {
+      target: "",
+      number: 1,
+      id: name,
+      effect,
+      endsMs: Date.now() + 60_000,
+      tries: 1,
+      terms: {},
+      method: "got",
+    };
     const value = decodeValue((await tryEffect(due, env, "machine")).value) as { readonly revision?: number };
     return value.revision ?? text(value);
   }

@@ -12,7 +12,7 @@ import type { ByteReader } from "../../support/bytes/records.ts";
  * Arranges another run of a method that has failed: for lack of space, because the class could not start, or with an
  * error of its own.
  */
-export type Retry = (cause: "space" | "start" | "error") => void;
+export type Retry = (cause: "space" | "start" | "error", error: unknown) => void;
 
 export interface CommandContext {
   /** The cluster time, by which the machine's timers run. */

@@ -9,7 +9,7 @@
 import type { Sql } from "../../support/sql/sql.ts";
 import type { Circumstances } from "../codec/call-codec.ts";
 import type { CallQueue, DeferredCall } from "../sandbox/deferred-calls.ts";
-import type { EffectQueue, Effects } from "../effects/effects.ts";
+import type { EffectQueue, EffectReport, Effects } from "../effects/effects.ts";
 import type { Instance, Instances } from "../instance/instances.ts";
 import type { Change } from "../tables/change.ts";
 import type { Statement } from "../../support/sql/statement.ts";
@@ -223,8 +223,8 @@ export interface ReplicatedClass extends Transactions {
   circumstances(): Circumstances;
   /** Reports the error of a method that no caller waits for. */
   failed(method: string, error: unknown): void;
-  /** Reports an effect that was given up, and that no method waits for. */
-  effectGivenUp(id: string, reason: string): void;
+  /** Logs the first failure of an effect, and its end if it has not succeeded. */
+  effectFailed(report: EffectReport): void;
   /** Called after commands were applied. The leader makes the effects. */
   makeEffects(queue: EffectQueue): void;
   /** See `EffectBindings.confirm`. */

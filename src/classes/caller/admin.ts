@@ -13,6 +13,8 @@ import type { ExportSource } from "../../group/backups/export-source.ts";
 import { restoreObject, type ObjectRestoreChoice } from "../transfer/restore.ts";
 import { bucketOf } from "../transfer/registration.ts";
 import { type CommonAdmin, commonAdminOf, deleteUnlisted, type UsingTarget } from "../../group/admin.ts";
+import type { WorkListOptions, WorkPage, WorkSelection } from "../../node/protocol/work.ts";
+import { listWork, steerWork } from "../effects/work-calls.ts";
 
 /** Each method can be called again after it has failed. */
 export interface ObjectAdmin extends CommonAdmin {
@@ -37,6 +39,15 @@ export interface ObjectAdmin extends CommonAdmin {
   restore(source: ExportSource, options?: ObjectRestoreChoice): Promise<void>;
   /** The same for an export in R2. */
   restoreFrom(bucket: R2Bucket, key: string, options?: ObjectRestoreChoice): Promise<void>;
+  /** Returns a page of the object's alarm, schedules and effects. It needs no leader, and does not wake an idle object. */
+  listWork(options?: WorkListOptions): Promise<WorkPage>;
+  /**
+   * Retries failed work now, and returns the number of items. An effect that was set aside returns to the end of its lane.
+   * It takes one replicated write for up to 1,000 items.
+   */
+  retryWork(selection: Omit<WorkSelection, "pending">): Promise<{ readonly count: number }>;
+  /** Cancels work in the same way. The `then` of an effect gets a failed result. An attempt that is under way may still succeed. */
+  cancelWork(selection: WorkSelection): Promise<{ readonly count: number }>;
 }
 
 /** @param usingData like `using`, but first moves an object whose data is still in its plain class, or refuses */
@@ -55,6 +66,9 @@ export function adminOf(using: UsingTarget, usingData: UsingTarget, name?: strin
     exportTo: (bucket, key) => usingData((target) => putStream(bucket, key, () => exportStream(target))),
     restore,
     restoreFrom: (bucket, key, options) => restore(() => getStream(bucket, key), options),
+    listWork: (options) => usingData((target) => listWork(target, options)),
+    retryWork: (selection) => usingData((target) => steerWork(target, "retry", selection)),
+    cancelWork: (selection) => usingData((target) => steerWork(target, "cancel", selection)),
     delete: () => using((target) => deleteUnlisted(target, bucketOf(target.env))),
   };
 }

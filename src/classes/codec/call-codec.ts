@@ -27,7 +27,7 @@ export const callIdBytes = 16;
  * use them, and the log can have them in rows, such as the alarm's.
  */
 const libraryMethods =
-  /^$|^#(?:alarm|backup|cut|effect|export|fetch|id|import|key|loan|meet|member|moved|name|parcel|residence|socket|start|stream|tables|turn)(?: |$)/;
+  /^$|^#(?:alarm|backup|cut|effect|export|fetch|id|import|key|loan|meet|member|moved|name|parcel|residence|socket|start|stream|tables|then|turn|work)(?: |$)/;
 
 /**
  * Whether the library reserves this method name. A node can't tell whether the library or the user's code has sent a

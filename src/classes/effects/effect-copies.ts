@@ -15,14 +15,14 @@ import { readMark, writeMark } from "../base/marks.ts";
 import type { Clock } from "../base/parts.ts";
 
 /** The id of a copy is this plus the number of its effect, and so above those of schedules. */
-const firstId = 2 ** 52;
+export const firstCopyId = 2 ** 52;
 /**
  * A copy has this prefix in place of the name of a method, followed by the other columns of the effect as JSON. No
  * class can have a method of such a name.
  */
 const prefix = "#effect ";
 const maxBytesPerCommand = 32_000_000;
-const uncopied = `replicated_effects WHERE ${firstId} + number NOT IN (SELECT id FROM replicated_schedules)`;
+const uncopied = `replicated_effects WHERE ${firstCopyId} + number NOT IN (SELECT id FROM replicated_schedules)`;
 /** The name of the mark that stores this object's origin. */
 const originMark = "effects origin";
 /**
@@ -55,7 +55,7 @@ export function copyEffects(sql: Sql, { clusterMs, timeMs }: Clock): void {
   const origin = readMark(sql, originMark) ?? Number.parseInt(last.id.slice(-12), 16);
   writeMark(sql, originMark, origin);
   noteEffect(sql, { origin, number: last.number });
-  const insert = `INSERT INTO replicated_schedules SELECT ${firstId} + number, ?, ?,
+  const insert = `INSERT INTO replicated_schedules SELECT ${firstCopyId} + number, ?, ?,
     ? || json_array(target, id, ends_ms, method, CAST(? AS INTEGER)), effect FROM ${uncopied} AND number <= ?`;
   sql.exec(insert, clusterMs, timeMs, prefix, origin, last.number);
 }
@@ -75,7 +75,9 @@ export function copiedEffectId(method: string): string | undefined {
 
 export function firstEffectCopy(sql: Sql): EffectCopy | null {
   const select = "SELECT id, method, args FROM replicated_schedules WHERE id > ? AND method LIKE ? ORDER BY id LIMIT 1";
-  const [row] = sql.exec<{ id: number; method: string; args: ArrayBuffer }>(select, firstId, `${prefix}%`).toArray();
+  const [row] = sql
+    .exec<{ id: number; method: string; args: ArrayBuffer }>(select, firstCopyId, `${prefix}%`)
+    .toArray();
   if (row === undefined) return null;
   const [target, id, endsMs, method, origin] = JSON.parse(row.method.slice(prefix.length)) as [
     string,
@@ -87,7 +89,7 @@ export function firstEffectCopy(sql: Sql): EffectCopy | null {
   return {
     scheduleId: row.id,
     origin,
-    number: row.id - firstId,
+    number: row.id - firstCopyId,
     target,
     id,
     endsMs,

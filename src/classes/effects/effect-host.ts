@@ -14,7 +14,8 @@ import { partNumbers } from "../base/parts.ts";
 import type { EffectBindings } from "./effect-bindings.ts";
 import { tryEffect } from "./effect-maker.ts";
 import type { EffectHost } from "./effect-runner.ts";
-import { type Attempt, type DueEffect, encodeAttempts } from "./effects.ts";
+import { type Attempt, encodeAttempts } from "./attempts.ts";
+import type { DueEffect } from "./effect-table.ts";
 import { propose } from "../calls/object-calls.ts";
 
 /**

@@ -1,8 +1,7 @@
 /**
  * Tries an effect once: sends its request, its message or its call.
  *
- * The outcome goes into the log: `returned` and `threw` are final, `failed` is retried later, and `impossible` is given
- * up at once.
+ * The outcome goes into the log. `returned` and `threw` are results for the effect's `then`, and `failed` has a `Setback`.
  */
 
 import { isClosedObjectError } from "../../group/base/maintenance.ts";
@@ -22,7 +21,10 @@ import type { FetchAnswer, ObjectEffect, PlainRequest, QueueEffect, ServiceEffec
 import { mismatchOf, storeOf } from "./effect-bindings.ts";
 import { keyedArguments } from "./store-calls.ts";
 import { hostRefusal } from "./allowed-hosts.ts";
-import type { Attempt, DueEffect } from "./effects.ts";
+import { asFailed, type Attempt, type Setback } from "./attempts.ts";
+import type { DueEffect } from "./effect-table.ts";
+import { onceUntilMs } from "./retry-policy.ts";
+import { isRejection, queueSetback, responseSetback, serviceSetback } from "./setbacks.ts";
 import { ensureName, withName, write } from "../calls/object-calls.ts";
 import { needsName } from "../calls/ids.ts";
 import { groupOf } from "../calls/object-names.ts";
@@ -41,13 +43,8 @@ const maxAnswerBytes = 1_000_000;
  */
 const freeAnswerBytes = 64 * 1024;
 /**
- * The status 409 is retried only for this many tries. It may mean that an earlier try is still running at the server.
- * But the pauses between this many tries add up to the timeout of a try, so the earlier one has ended by then.
- */
-const triesInConflict = 5;
-/**
- * A called replicated object or state machine keeps its result for this long after the effect's deadline, to recognize a repetition.
- * Other nodes may have begun a try before the deadline, and the clocks of callers differ.
+ * A called replicated object or state machine keeps its result for this long after `onceUntilMs`, to recognize a repetition.
+ * Other nodes may have begun a try before then, and the clocks of callers differ.
  */
 const keptLongerMs = 3_600_000;
 
@@ -58,11 +55,17 @@ const keptLongerMs = 3_600_000;
  */
 export async function tryEffect(due: DueEffect, env: object, bound?: BindingKind): Promise<Attempt> {
   const { target, number, id } = due;
-  const { kind, value } = await outcomeOf(due, env, bound).catch((error: unknown): Outcome => ({
-    kind: "failed",
-    value: thrownText(error).slice(0, 1000),
-  }));
+  const outcome = await outcomeOf(due, env, bound).catch((error: unknown) => outage(thrownText(error)));
+  const { kind, value } = due.method === null ? withoutReceiver(outcome) : outcome;
   return { target, number, id, ...encoded(kind, value) };
+}
+
+/** If no method awaits the result, a value is not needed, and an error is a rejection. */
+function withoutReceiver({ kind, value }: Outcome): Outcome {
+  if (kind !== "threw") return { kind, value: kind === "returned" ? undefined : value };
+  // A refusal for rights does not show that an earlier attempt has had no effect.
+  const spendsKey = ![401, 403].includes(statusOfCode(codeOf(value)));
+  return failed({ reason: thrownText(value), kind: "final", spendsKey });
 }
 
 /** The effect has happened, so an answer that can't be kept must not lead to another try. */
@@ -76,41 +79,57 @@ function encoded(kind: Attempt["kind"], value: unknown): Pick<Attempt, "kind" | 
   }
 }
 
-async function outcomeOf({ effect, id, endsMs, tries }: DueEffect, env: object, bound?: BindingKind): Promise<Outcome> {
-  if ("fetch" in effect) return await request(effect, id, tries, env);
+async function outcomeOf(due: DueEffect, env: object, bound?: BindingKind): Promise<Outcome> {
+  const { effect } = due;
+  if ("fetch" in effect) return await request(effect, due, env);
   if ("service" in effect) return await callService(effect, env);
   // Either of these can also have the field `queue` (`asStored`).
   if (!("store" in effect || "object" in effect)) return await send(effect, env);
-  // The target may have forgotten an earlier try, and would make the call again.
-  if (Date.now() >= endsMs + keptLongerMs / 2) return impossible("there was no answer in time");
-  if ("store" in effect) return await callStore(effect, id, env);
+  const leftMs = onceUntilMs(due) - Date.now();
+  if (leftMs + keptLongerMs / 2 <= 0) return impossible("the receiver would no longer recognize a repeated call");
+  if ("store" in effect) return await callStore(effect, keyOf(due), env);
   const namespace = bindingOf(env, effect.object) as DurableObjectNamespace | undefined;
   if (namespace === undefined) return missing(effect.object);
   const refusal = mismatchOf(effect, bound);
-  if (refusal !== null) return { kind: "threw", value: refusal };
-  const keptMs = Math.max(0, endsMs - Date.now()) + keptLongerMs;
-  return await (bound === "machine" ? callMachine : callObject)(effect, id, keptMs, groupEnvironment(namespace, env));
+  if (refusal !== null) return bound === "machine" ? { kind: "threw", value: refusal } : outage(refusal.message);
+  const keptMs = Math.max(0, leftMs) + keptLongerMs;
+  const call = bound === "machine" ? callMachine : callObject;
+  return await call(effect, keyOf(due), keptMs, groupEnvironment(namespace, env));
 }
 
-async function request(effect: PlainRequest, id: string, tries: number, env: object): Promise<Outcome> {
+/** Returns the UUID by which the receiver recognizes a repetition. It is the effect's id, until that has a stored refusal. */
+function keyOf({ id, terms: { spentKeys = 0 } }: DueEffect): string {
+  const end = (Number.parseInt(id.slice(-8), 16) + spentKeys) >>> 0;
+  return id.slice(0, -8) + end.toString(16).padStart(8, "0");
+}
+
+async function request(effect: PlainRequest, due: DueEffect, env: object): Promise<Outcome> {
   const refusal = hostRefusal(effect.fetch, effectHosts(env));
-  if (refusal !== null) return impossible(refusal);
+  if (refusal !== null) return outage(refusal);
   const missingSecret = Object.values(effect.secretHeaders ?? {}).find(
     (name) => typeof bindingOf(env, name) !== "string",
   );
-  if (missingSecret !== undefined) return impossible(`the deployment has no secret ${missingSecret}`);
-  const init = initOf(effect, id, env);
+  if (missingSecret !== undefined) return outage(`the deployment has no secret ${missingSecret}`);
+  const init = initOf(effect, due.id, env);
   // The platform's own error is not passed on, because it could show the value of a secret header.
-  if (init === null) return impossible("the request has an invalid method, header or body");
-  return await withTimeout(timeoutMs, async (signal) =>
-    readOutcome(await fetch(effect.fetch, { ...init, signal }), tries),
-  );
+  if (init === null) return outage("the request has an invalid method, header or body");
+  try {
+    return await withTimeout(timeoutMs, async (signal) =>
+      readOutcome(await fetch(effect.fetch, { ...init, signal }), due),
+    );
+  } catch (error) {
+    // The path or the query of a URL can be a secret.
+    return outage(thrownText(error).replaceAll(/(https?:\/\/[^\s/?#]+)\S*/g, "$1"));
+  }
 }
 
-async function readOutcome(response: Response, tries: number): Promise<Outcome> {
-  if (isTemporary(response.status, tries)) {
-    await response.body?.cancel();
-    return { kind: "failed", value: `the server responded with status ${response.status}` };
+async function readOutcome(response: Response, { tries, method }: DueEffect): Promise<Outcome> {
+  const setback = responseSetback(response, tries);
+  if (setback !== null || method === null) {
+    await response.body?.cancel().catch(() => undefined);
+    if (setback !== null) return failed(setback);
+    if (isRejection(response.status)) return impossible(`the server responded with status ${response.status}`);
+    return { kind: "returned", value: undefined };
   }
   const share = isolate.memory().share("effectResults");
   const text = await readText(response, share).finally(() => share.release());
@@ -138,14 +157,6 @@ function initOf(
   } catch {
     return null;
   }
-}
-
-/**
- * Timeouts, too many requests, and failures of the server. 409 may say that an earlier try is still under way ("The
- * Idempotency-Key HTTP Header Field", IETF draft), which can't be true any more after some tries.
- */
-function isTemporary(status: number, tries: number): boolean {
-  return status >= 500 || [408, 425, 429].includes(status) || (status === 409 && tries <= triesInConflict);
 }
 
 function tooLong(): RangeError {
@@ -176,23 +187,26 @@ async function send({ queue, message }: QueueEffect, env: object): Promise<Outco
   if (binding === undefined) return missing(queue);
   // The queue would build its JSON before it refuses it.
   if (measure(message, maxJsonLength).isExcessive) return impossible("the message is too large for a queue");
-  await inTime(binding.send(message));
-  return { kind: "returned", value: undefined };
+  return await inTime(outcomeOfCall(async () => void (await binding.send(message)), queueSetback));
 }
 
 async function callService({ service, call, args = [] }: ServiceEffect, env: object): Promise<Outcome> {
   const binding = bindingOf(env, service) as Record<string, (...given: readonly unknown[]) => unknown> | undefined;
   if (binding === undefined) return missing(service);
-  return { kind: "returned", value: await inTime(Promise.resolve(binding[call]?.(...args))) };
+  if (typeof binding[call] !== "function") return outage(`the binding ${service} has no method ${call}()`);
+  return await inTime(outcomeOfCall(() => binding[call]?.(...args), serviceSetback));
+}
+
+async function outcomeOfCall(call: () => unknown, setbackOf: (error: unknown) => Setback): Promise<Outcome> {
+  try {
+    return { kind: "returned", value: await call() };
+  } catch (error) {
+    return failed(setbackOf(error));
+  }
 }
 
 async function callStore(effect: StoreEffect, id: string, env: object): Promise<Outcome> {
-  let store: Record<string, (...given: readonly unknown[]) => unknown>;
-  try {
-    store = storeOf(effect, env)() as typeof store;
-  } catch (error) {
-    return { kind: "threw", value: error };
-  }
+  const store = storeOf(effect, env)() as Record<string, (...given: readonly unknown[]) => unknown>;
   return await settled(inTime(Promise.resolve(store[effect.call]?.(...keyedArguments(effect, id)))));
 }
 
@@ -208,9 +222,8 @@ async function settled(call: Promise<unknown>): Promise<Outcome> {
   try {
     return { kind: "returned", value: await call };
   } catch (error) {
-    // With an old compatibility date, RPC delivers only the message, which begins with the code.
-    const { message = "", code = /^\w+(?=: )/.exec(message)?.[0] } = error as Partial<ApiError>;
-    const status = statusOfCode(code as ErrorCode);
+    const code = codeOf(error);
+    const status = statusOfCode(code);
     if ((status < 500 && status !== 429) || code === "command_failed" || code === "read_failed") {
       return { kind: "threw", value: error };
     }
@@ -218,7 +231,13 @@ async function settled(call: Promise<unknown>): Promise<Outcome> {
   }
 }
 
-/** Its result is final, also if the method threw. An object whose migration has failed gets it again. */
+/** With an old compatibility date, RPC delivers only the message, which begins with the code. */
+function codeOf(error: unknown): ErrorCode {
+  const { message, code = /^\w+(?=: )/.exec(String(message))?.[0] } = Object(error) as Partial<ApiError>;
+  return code as ErrorCode;
+}
+
+/** Its result is final, also if the method threw. An object that needs a deploy for the call gets it again. */
 async function callObject(effect: ObjectEffect, id: string, keptMs: number, env: Env): Promise<Outcome> {
   if (isLibraryMethod(effect.call)) return { kind: "threw", value: noSuchMethod(effect.call) };
   const target = classTarget(env, await groupOf(effect.name), timeoutMs);
@@ -234,8 +253,10 @@ async function callObject(effect: ObjectEffect, id: string, keptMs: number, env:
     });
     if (result.kind === "returned") return result;
     if (result.kind === "threw" && (needsDeploy(result.error) || isClosedObjectError(result.error))) throw result.error;
-    if (result.kind === "threw") return { kind: "threw", value: result.error };
-    return { kind: "failed", value: "the object runs another version of its class" };
+    if (result.kind !== "threw") return outage("the object runs another version of its class");
+    const reason = thrownText(result.error);
+    const isMissing = reason === String(noSuchMethod(effect.call));
+    return isMissing ? failed({ reason, kind: "outage", spendsKey: true }) : { kind: "threw", value: result.error };
   } catch (error) {
     if (error instanceof ApiError && error.code === "too_large") return impossible(error.message);
     throw error;
@@ -252,11 +273,19 @@ function bindingOf(env: object, name: string): unknown {
 }
 
 function missing(name: string): Outcome {
-  return impossible(`wrangler.toml has no binding ${name}`);
+  return outage(`wrangler.toml has no binding ${name}`);
 }
 
 function impossible(reason: string): Outcome {
-  return { kind: "impossible", value: reason };
+  return failed({ reason, kind: "final" });
+}
+
+function outage(reason: string): Outcome {
+  return failed({ reason, kind: "outage" });
+}
+
+function failed(setback: Setback): Outcome {
+  return { kind: "failed", value: asFailed({ ...setback, reason: setback.reason.slice(0, 1000) }) };
 }
 
 /** A call that ends later counts as failed, and is repeated. */

@@ -1,5 +1,5 @@
 /**
- * Makes the effects of an object while its node leads, those for one target after each other, and reports what came of
+ * Makes the effects of an object while its node leads, those of one queue after each other, and reports what came of
  * them.
  *
  * The runner makes the due effects, and "reports" their results as a command, which removes them from their table. If
@@ -9,7 +9,10 @@
 import { utf8Bytes } from "../../support/bytes/records.ts";
 import { commandCopies, isolate, type Share, smallBytes } from "../../support/memory/memory.ts";
 import { measure } from "../../support/memory/size.ts";
-import type { Attempt, DueEffect, EffectQueue } from "./effects.ts";
+import type { Attempt } from "./attempts.ts";
+import type { DueEffect } from "./effect-table.ts";
+import type { EffectQueue } from "./effects.ts";
+import { partsOfQueue } from "./stored-names.ts";
 
 export interface EffectHost {
   leads(): boolean;
@@ -78,11 +81,25 @@ export class EffectRunner {
   /** Begins with the effects that are due. */
   check(queue = this.queue): void {
     this.queue = queue;
-    if (queue === null || !this.host.leads()) return;
-    for (const target of this.read(() => queue.targets()) ?? []) {
-      if (this.busy.size >= this.host.maxTargets()) return;
-      if (!this.busy.has(target)) this.proceed(target);
+    if (queue === null || !this.host.leads() || !this.hasSlot) return;
+    const open = this.read(() => queue.targets()) ?? [];
+    // The lanes of a slow target must not take every call that becomes free.
+    for (const mayShare of [false, true]) {
+      for (const target of open) {
+        if (!this.hasSlot) return;
+        if (!this.busy.has(target) && (mayShare || !this.isCalled(target))) this.proceed(target);
+      }
     }
+  }
+
+  private get hasSlot(): boolean {
+    return this.busy.size < this.host.maxTargets();
+  }
+
+  /** Whether a lane with the same target is under way. */
+  private isCalled(queue: string): boolean {
+    const { target } = partsOfQueue(queue);
+    return this.busy.values().some((other) => partsOfQueue(other).target === target);
   }
 
   /**
@@ -141,8 +158,8 @@ export class EffectRunner {
     const { target, number, kind } = attempt;
     this.made.set(target, number);
     this.unreported.push(attempt);
-    // After a failure the state says when to try again.
-    if (kind !== "failed") this.proceed(target);
+    // After a failure the state says when to try again. After a result the queue competes with the others for the next call.
+    if (kind !== "failed") this.busy.delete(target);
     this.report();
   }
 

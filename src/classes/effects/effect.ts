@@ -10,10 +10,15 @@ import { hostRefusal } from "./allowed-hosts.ts";
 import { requireStoreCall, type StoreCall } from "./store-calls.ts";
 
 export interface EffectOptions {
-  /** The method of this object that receives the `EffectResult`, once. */
-  readonly then?: string;
-  /** For how long the effect is tried. Default one hour, at most 7 days. */
+  /** The method of this object that receives the `EffectResult`, once. In a list, the method's further arguments follow its name. */
+  readonly then?: string | readonly [method: string, ...args: unknown[]];
+  /**
+   * For how long the effect is retried after its first attempt, at most 7 days. With `then` the default is one hour.
+   * Without either, the effect is never given up.
+   */
   readonly withinMs?: number;
+  /** Effects for one target keep their order only within a lane, such as the id of an order. At most 200 characters. */
+  readonly lane?: string | number;
 }
 
 /** A request to a URL of a host that `RAFT_EFFECT_HOSTS` in wrangler.toml lists. Its value is a `FetchAnswer`. */
@@ -91,7 +96,7 @@ export interface FetchAnswer {
 export type EffectResult<Value = unknown> =
   | { readonly id: string; readonly ok: true; readonly value: Value }
   /**
-   * The called method threw this error, or the effect was given up. An effect that was given up may still have
+   * The called method threw this error, or the effect was given up or cancelled. In those two cases it may still have
    * happened.
    */
   | { readonly id: string; readonly ok: false; readonly error: Error; readonly givenUp: boolean };
@@ -126,11 +131,12 @@ export function isMachineCall({ call }: ObjectEffect): boolean {
 }
 
 /**
- * Returns the effect's target: the host, queue, service, object or store that it goes to. Effects with the same target happen
- * one after the other, in their order. For an invalid effect, throws a `TypeError` that says how to correct it.
+ * Returns the effect's target: the host, queue, service, object or store that it goes to.
+ * For an invalid effect, throws a `TypeError` that says how to correct it.
  */
 export function targetOf(effect: PlainEffect, hosts: readonly string[]): string {
   refuseUnknownFields(effect);
+  requireLane(effect);
   if ("fetch" in effect) {
     const refusal = hostRefusal(effect.fetch, hosts);
     if (refusal !== null) throw new TypeError(refusal);
@@ -155,6 +161,18 @@ export function targetOf(effect: PlainEffect, hosts: readonly string[]): string 
   throw new TypeError("An effect has one of the fields fetch, queue, service, object and store.");
 }
 
+/** Returns the name of the method that awaits the result, and its further arguments. */
+export function thenOf({ then }: Effect): readonly [method: string, ...args: unknown[]] | undefined {
+  return Array.isArray(then) || then === undefined ? (then as [string] | undefined) : [then as string];
+}
+
+const maxLaneLength = 200;
+
+function requireLane({ lane }: Effect): void {
+  if (lane === undefined || Number.isFinite(lane) || (typeof lane === "string" && lane.length <= maxLaneLength)) return;
+  throw new TypeError(`The lane of an effect must be a number, or a string of at most ${maxLaneLength} characters.`);
+}
+
 const fieldsOf = {
   fetch: ["method", "headers", "secretHeaders", "body"],
   queue: ["message"],
@@ -166,7 +184,7 @@ const fieldsOf = {
 function refuseUnknownFields(effect: Effect): void {
   const found = Object.entries(fieldsOf).find(([kind]) => kind in effect);
   if (found === undefined) return;
-  const known = [...found.flat(), "then", "withinMs"];
+  const known = [...found.flat(), "then", "withinMs", "lane"];
   const unknown = Object.keys(effect).find((field) => !known.includes(field));
   if (unknown !== undefined) throw new TypeError(`Unknown field \`${unknown}\` of an effect. Use ${known.join(", ")}.`);
 }

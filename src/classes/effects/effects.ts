@@ -1,181 +1,146 @@
 /**
- * Keeps the effects that methods asked for until they have happened or were given up.
+ * Keeps the effects that methods asked for until they have happened, were given up or were cancelled.
  *
  * An effect is stored in a replicated table together with the method's writes, so any leader can make it after the
  * commit (`EffectRunner`). The leader reports each try through the log. `apply` then deletes the effect and runs the
- * method that awaits its result, or plans the next try.
+ * method that awaits its result, or plans the next try, or sets the effect aside for an operator.
  *
- * Effects with the same target happen in order. So the count of tries and the pause after a failure belong to the
- * target.
+ * Only the leader runs this code, and the other nodes repeat its statements. So nodes of different releases can't differ.
  */
 
-import { type ByteReader, ByteWriter, MalformedError } from "../../support/bytes/records.ts";
+import { type ByteReader, MalformedError } from "../../support/bytes/records.ts";
 import type { Sql } from "../../support/sql/sql.ts";
-import { asPlain, asStored, type Effect, type EffectResult, type PlainEffect, targetOf } from "./effect.ts";
+import { decodeAttempts, type Setback, setbackIn } from "./attempts.ts";
+import { asPlain, asStored, type Effect, type EffectResult, targetOf, thenOf } from "./effect.ts";
 import { copyEffects, firstEffectCopy, noteEffect } from "./effect-copies.ts";
+import { type CarriedEffect, type DueEffect, EffectTable, patienceMs, queueStates } from "./effect-table.ts";
 import { isHalfRestored } from "../base/marks.ts";
 import type { Clock, CommandContext, Part } from "../base/parts.ts";
+import {
+  defaultWithinMs,
+  type EffectFailure,
+  endsInPause,
+  failureAfter,
+  isKept,
+  isOver,
+  storedEndMs,
+} from "./retry-policy.ts";
 import type { Schedules } from "./schedules.ts";
+import { activeQueue, argumentsIn, asidePrefix, methodIn, packThen, partsOfQueue, queueOf } from "./stored-names.ts";
 import { decodeValue, encodeUpTo } from "../codec/values.ts";
 import { thrownText } from "../base/thrown-text.ts";
-
-export interface DueEffect {
-  readonly target: string;
-  /** Grows from one effect to the next. */
-  readonly number: number;
-  /** The same at each try. */
-  readonly id: string;
-  readonly effect: PlainEffect;
-  /** When the effect is given up, on the clock that the object's methods see. */
-  readonly endsMs: number;
-  /** How many tries the target has had since it last answered, including this try. */
-  readonly tries: number;
-}
-
-/** An effect as an export has it. */
-export interface CarriedEffect extends Pick<DueEffect, "target" | "id" | "endsMs"> {
-  readonly method: string | null;
-  readonly effect: Uint8Array;
-}
 
 /** What a restore does with the effects that were pending at the time of its export. */
 export type EffectChoice = "send" | "drop";
 
-/** What came of one try. */
-export interface Attempt extends Pick<DueEffect, "target" | "number" | "id"> {
-  /** `failed` may work later, and `impossible` can't. Both have a text with the reason. */
-  readonly kind: (typeof attemptKinds)[number];
-  /** Made by `encodeValue`. */
-  readonly value: Uint8Array;
-}
-
-const attemptKinds = ["returned", "threw", "failed", "impossible"] as const;
-
 /** The view of the waiting effects that the leader's `EffectRunner` reads. */
 export interface EffectQueue {
-  /** The targets that are not in a pause between two tries. */
+  /** Some of the queues that are not in a pause between two tries. */
   targets(): readonly string[];
-  /** The first effect for this target behind the one with this number. */
+  /** The first effect of this queue behind the one with this number. */
   next(target: string, after: number): DueEffect | null;
 }
 
-/** After this long without a result, the group wakes, and its leader looks whether the effect is under way. */
-export const patienceMs = 60_000;
-const firstPauseMs = 1000;
-const maxPauseMs = 600_000;
-const defaultWithinMs = 3_600_000;
+/** The fields of the log line `effect_failed`. */
+export type EffectReport = {
+  readonly effect: string;
+  readonly target: string;
+  readonly outcome: "retried" | "set_aside" | "given_up" | "cancelled";
+  readonly reason: string;
+};
+
 const maxWithinMs = 7 * 86_400_000;
-/** The most effects that can wait for one target. So many pile up only if it does not respond. */
-const maxPerTarget = 10_000;
-/** The most targets that one timer command handles. */
-const targetsPerCommand = 20;
-/** The most targets that `targets` returns at once. */
-const targetsPerLook = 100;
+/** The most effects that can wait in one queue. So many pile up only if its target does not respond. */
+const maxPerQueue = 10_000;
+/** Beyond this number, a rejected effect stays first in its queue, and is retried. */
+const maxAside = 1000;
+/** The most queues whose pause one timer command ends, and the most for which it goes on waiting. */
+const perCommand = { paused: 100, open: 1000 };
+/** The most queues that `targets` returns. The newest ones let other targets pass the backlog of one with many lanes. */
+const perLook = { oldest: 100, newest: 20 };
 /** SQLite's rows have at most 2 MB. */
 const maxEffectBytes = 1_000_000;
-
-const insertion = "INSERT INTO replicated_effects VALUES (?, ?, ?, ?, ?, ?)";
-
-type EffectRow = { number: number; id: string; ends_ms: number; effect: ArrayBuffer; tries: number };
-type TargetRow = { target: string; tries: number; is_paused: number };
+const noAnswer: Setback = { reason: "there was no answer", kind: "outage" };
 
 export class Effects implements Part, EffectQueue {
+  readonly table: EffectTable;
   private readonly sql: Sql;
   private readonly schedules: Schedules;
   private readonly changed: (queue: EffectQueue) => void;
-  private readonly givenUp: (id: string, reason: string) => void;
+  private readonly log: (report: EffectReport) => void;
   /**
    * The range of the numbers of the effects that methods have added on this node since it started. Any other effect
    * comes from an earlier leader (`reportsInherited`).
    */
   private readonly own = { first: Infinity, last: 0 };
+  /** The cluster time of the last report that this node has handled. */
+  private reportedMs = -Infinity;
 
   /**
    * @param schedules stores a result as a scheduled call if its `then` method can't run yet, as when the leader's code
    * does not have it, or the object's data is moving
    * @param changed called on each node after commands were applied
-   * @param givenUp reports an effect that has failed, if it has no `then` method to receive the error
+   * @param log gets the first failure of an effect, and its end if it has not succeeded
    */
-  constructor(
-    sql: Sql,
-    schedules: Schedules,
-    changed: (queue: EffectQueue) => void,
-    givenUp: (id: string, reason: string) => void,
-  ) {
+  constructor(sql: Sql, schedules: Schedules, changed: Effects["changed"], log: Effects["log"]) {
     this.sql = sql;
     this.schedules = schedules;
     this.changed = changed;
-    this.givenUp = givenUp;
-    sql.exec(`CREATE TABLE IF NOT EXISTS replicated_effects (target TEXT NOT NULL, number INTEGER NOT NULL,
-      id TEXT NOT NULL, ends_ms INTEGER NOT NULL, method TEXT, effect BLOB NOT NULL,
-      PRIMARY KEY (target, number)) WITHOUT ROWID`);
-    sql.exec(`CREATE TABLE IF NOT EXISTS replicated_targets (target TEXT NOT NULL PRIMARY KEY,
-      effects INTEGER NOT NULL, tries INTEGER NOT NULL, is_paused INTEGER NOT NULL, due_ms INTEGER NOT NULL)
-      WITHOUT ROWID`);
-    sql.exec("CREATE INDEX IF NOT EXISTS replicated_targets_due ON replicated_targets (is_paused, due_ms)");
+    this.log = log;
+    this.table = new EffectTable(sql);
   }
 
   /** Returns the id of the effect. */
   add(given: Effect, command: CommandContext): string {
     const plain = asPlain(given);
-    const { then: method = null, withinMs = defaultWithinMs, ...effect } = plain;
+    const { then, withinMs: limitMs = then === undefined ? undefined : defaultWithinMs, lane, ...effect } = plain;
     // SQLite would return another text for a lone surrogate, by which nothing finds the effect.
-    const target = targetOf(plain, command.hosts).toWellFormed();
-    if (!(withinMs >= 0 && withinMs <= maxWithinMs)) {
+    const target = queueOf(targetOf(plain, command.hosts).toWellFormed(), lane);
+    if (limitMs !== undefined && !(limitMs >= 0 && limitMs <= maxWithinMs)) {
       throw new RangeError(`withinMs must be from 0 to ${maxWithinMs}.`);
     }
-    const encoded = encodeUpTo(asStored(effect), "The effect contains", maxEffectBytes, tooLarge);
+    const [name, ...args] = thenOf(plain) ?? [];
+    const method = name === undefined ? null : packThen(name, args);
+    const terms = { createdMs: command.timeMs, withinMs: limitMs === undefined ? null : Math.ceil(limitMs) };
+    const encoded = encodeUpTo({ ...asStored(effect), terms }, "The effect contains", maxEffectBytes, tooLarge);
     // Within a call, `crypto` is replaced, and derives this id from the call's random seed.
     const id = crypto.randomUUID();
     const number = command.nextNumber();
-    this.refuseLongQueue(target);
-    this.count(target, command);
+    // Before anything is written, because the method may catch the error.
+    if ((this.table.queue(target)?.effects ?? 0) >= maxPerQueue) {
+      throw new RangeError(
+        `${maxPerQueue} effects are already waiting for a response from ${partsOfQueue(target).target}`,
+      );
+    }
     this.own.first = Math.min(this.own.first, number);
     this.own.last = number;
-    const endsMs = command.timeMs + Math.ceil(withinMs);
-    this.sql.exec(insertion, target, number, id, endsMs, method, encoded);
+    const endsMs = storedEndMs(effect, terms.withinMs, command.timeMs);
+    this.table.insert({ target, id, endsMs, method, effect: encoded }, number, command);
     return id;
   }
 
   targets(): readonly string[] {
     if (isHalfRestored(this.sql)) return [];
-    const oldest = "SELECT target FROM replicated_targets WHERE is_paused = 0 ORDER BY due_ms LIMIT ?";
-    return this.sql
-      .exec<{ target: string }>(oldest, targetsPerLook)
-      .toArray()
-      .map(({ target }) => target);
+    const oldest = this.table.queues("open", perLook.oldest);
+    const newest = oldest.length < perLook.oldest ? [] : this.table.newestQueues(perLook.newest);
+    return [...oldest, ...newest].map(({ target }) => target);
   }
 
   next(target: string, after: number): DueEffect | null {
-    const row = this.sql
-      .exec<EffectRow>(
-        `SELECT number, id, ends_ms, effect, tries FROM replicated_effects JOIN replicated_targets USING (target)
-          WHERE target = ? AND number > ? ORDER BY number LIMIT 1`,
-        target,
-        after,
-      )
-      .toArray()[0];
-    if (row === undefined) return null;
-    const effect = decodeValue(new Uint8Array(row.effect)) as PlainEffect;
-    return { target, number: row.number, id: row.id, effect, endsMs: row.ends_ms, tries: row.tries };
+    return this.table.next(target, after);
   }
 
   nextTimerMs(): number | null {
-    if (isHalfRestored(this.sql)) return null;
-    const next = `SELECT min(first_ms) AS next_ms FROM (
-      SELECT min(due_ms) AS first_ms FROM replicated_targets WHERE is_paused = 0 UNION ALL
-      SELECT min(due_ms) FROM replicated_targets WHERE is_paused = 1)`;
-    return this.sql.exec<{ next_ms: number | null }>(next).toArray()[0]?.next_ms ?? null;
+    return isHalfRestored(this.sql) ? null : this.table.nextDueMs;
   }
 
   /**
-   * Returns by how much the earliest due effect has passed its deadline. The timer gives up such an effect, and so runs
-   * the method that awaits its result.
+   * Returns by how much an effect that is due has passed the end of its retries. The timer gives up such an effect, and
+   * so runs the method that awaits its result.
    */
   lateMs(clusterMs: number, timeMs: number): number {
-    const select = `SELECT min((SELECT ends_ms FROM replicated_effects AS e WHERE e.target = t.target ORDER BY number LIMIT 1))
-      AS ends_ms FROM replicated_targets AS t WHERE is_paused = 0 AND due_ms <= ?`;
-    return timeMs - (this.sql.exec<{ ends_ms: number | null }>(select, clusterMs).toArray()[0]?.ends_ms ?? timeMs);
+    const due = [...this.table.queues("open", 1, clusterMs), ...this.table.queues("paused", 1, clusterMs)];
+    return timeMs - Math.min(timeMs, ...due.map(({ target }) => this.failureIn(target)?.endsMs ?? timeMs));
   }
 
   /**
@@ -191,23 +156,25 @@ export class Effects implements Part, EffectQueue {
     }
   }
 
-  /** Begins the next tries, and gives up those of which no leader has reported a result. */
+  /** Begins the next tries, and notices if no leader reports any result. */
   timeHasCome(command: CommandContext): void {
     if (isHalfRestored(this.sql) || !this.takeCopies(command)) return;
-    const due = this.sql
-      .exec<TargetRow>(
-        `SELECT target, tries, is_paused FROM replicated_targets WHERE is_paused IN (0, 1) AND due_ms <= ?
-          ORDER BY due_ms, target LIMIT ?`,
-        command.clusterMs,
-        targetsPerCommand,
-      )
-      .toArray();
-    for (const { target, tries, is_paused: isPaused } of due) {
+    const { table } = this;
+    table.failures.sweep();
+    const [overdue] = table.queues("open", 1, command.clusterMs);
+    if (overdue !== undefined) table.renewPatience(perCommand.open, command);
+    // While results come in, an overdue queue only waits for its turn.
+    if (overdue !== undefined && command.clusterMs - this.reportedMs >= patienceMs) {
+      command.afterMethods(() => this.unanswered(overdue.target, command));
+    }
+    for (const { target, tries } of table.queues("paused", perCommand.paused, command.clusterMs)) {
       command.afterMethods(() => {
         if (command.isFull) return;
-        const first = isPaused === 0 ? this.next(target, 0) : null;
-        if (first !== null && command.timeMs >= first.endsMs) this.giveUp(first, "there was no answer", command);
-        else this.begin(target, tries + isPaused, command);
+        const failure = this.failureIn(target);
+        const first = failure !== undefined && endsInPause(failure) ? this.next(target, 0) : null;
+        if (first === null || failure === undefined) table.open(target, tries + 1, command);
+        else if (!this.stop(first, failure, command))
+          this.plan(first, { ...failure, nextMs: failure.notBeforeMs ?? 0 }, command);
       });
     }
   }
@@ -218,16 +185,16 @@ export class Effects implements Part, EffectQueue {
     if (isHalfRestored(this.sql)) return;
     for (const { target, number, id, kind, value: encoded } of decodeAttempts(reader)) {
       const value = decodeValue(encoded);
+      this.reportedMs = command.clusterMs;
       command.afterMethods(() => {
         // The leader makes the others again, with the same ids.
         if (command.isFull) return;
         // A result must not pass an earlier one that was left out.
-        const row = this.next(target, kind === "failed" ? number - 1 : 0);
-        if (row?.number !== number || row.id !== id) return;
-        if (kind === "failed") this.failed(target, String(value), command);
-        else if (kind === "impossible") this.giveUp(row, String(value), command);
-        else if (kind === "returned") this.end(row, { id, ok: true, value }, command);
-        else this.end(row, { id, ok: false, error: errorOf(value), givenUp: false }, command);
+        const first = this.next(target, 0);
+        if (first?.number !== number || first.id !== id) return;
+        if (kind === "returned") this.end(first, { id, ok: true, value }, command);
+        else if (kind !== "threw" || first.method === null) this.failed(first, setbackIn(kind, value), command);
+        else this.end(first, { id, ok: false, error: errorOf(value), givenUp: false }, command);
       });
     }
   }
@@ -237,32 +204,57 @@ export class Effects implements Part, EffectQueue {
   }
 
   /**
-   * Pauses all targets while the object is closed for maintenance, and copies the effects for its backup. A pause ends
+   * Ends the pause of an effect's queue, or returns an effect that is set aside to the end of its queue. Returns false
+   * if the effect is already being sent.
+   */
+  retry(due: DueEffect, command: CommandContext): boolean {
+    const target = activeQueue(due.target);
+    if (target !== due.target) {
+      this.table.move(due, target, storedEndMs(due.effect, null, command.timeMs), command);
+      return true;
+    }
+    if (this.table.queue(target)?.is_paused !== queueStates.paused) return false;
+    this.table.open(target, due.tries + 1, command);
+    return true;
+  }
+
+  /** Deletes an effect, and schedules its method with a failed result. An attempt that is under way is not stopped. */
+  cancel(due: DueEffect, command: CommandContext): void {
+    const { target, number, id, method } = due;
+    const isFirst =
+      this.table.queue(target)?.is_paused !== queueStates.aside && this.table.firstNumber(target) === number;
+    const failure = this.table.failures.get(target, number);
+    this.table.remove(due);
+    if (isFirst) this.proceed(target, failure, command);
+    this.report(due, "cancelled", failure?.error ?? due.terms.aside?.error ?? "");
+    const result: EffectResult = { id, ok: false, error: new Error("The effect was cancelled."), givenUp: true };
+    if (method !== null) this.schedules.add(0, methodIn(method), [result, ...argumentsIn(method)], command);
+  }
+
+  /**
+   * Pauses all queues while the object is closed for maintenance, and copies the effects for its backup. A pause ends
    * with a try, so no effect is given up only because it has waited.
    */
   hold(clock: Clock): void {
-    if (this.nextTimerMs() === null) return;
-    const pause = "UPDATE replicated_targets SET is_paused = 1, due_ms = min(due_ms, ?) WHERE is_paused = 0";
-    this.sql.exec(pause, clock.clusterMs);
+    if (isHalfRestored(this.sql) || this.table.nameFrom("") === undefined) return;
+    this.table.pauseAll(clock);
     copyEffects(this.sql, clock);
   }
 
   /**
-   * Takes the effects of an export. One that is still pending here is not added twice, and `drop` deletes it. The others
-   * get a new deadline if theirs is near or has passed.
+   * Takes the effects of an export. One that is still here is not added twice, and `drop` deletes it. The others get a
+   * new deadline if theirs is near or has passed.
    */
   restore(effects: readonly CarriedEffect[], choice: EffectChoice, command: CommandContext): void {
-    for (const [target, carried] of Map.groupBy(effects, (one) => one.target)) {
-      const select = "SELECT id, number FROM replicated_effects WHERE target = ?";
-      const rows = this.sql.exec<{ id: string; number: number }>(select, target).toArray();
-      const pending = new Map(rows.map(({ id, number }) => [id, number]));
-      for (const { id, endsMs, method, effect } of carried) {
-        const number = pending.get(id);
-        if (choice === "drop" && number !== undefined) this.remove(target, number);
-        if (choice === "drop" || number !== undefined) continue;
-        this.count(target, command);
-        const deadlineMs = Math.max(endsMs, Math.ceil(command.timeMs) + defaultWithinMs);
-        this.sql.exec(insertion, target, command.nextNumber(), id, deadlineMs, method, effect);
+    for (const [queue, carried] of Map.groupBy(effects, (one) => activeQueue(one.target))) {
+      const present = [queue, asidePrefix + queue].flatMap((target) => this.table.idsIn(target));
+      const byId = new Map(present.map((one) => [one.id, one]));
+      for (const one of carried) {
+        const found = byId.get(one.id);
+        if (choice === "drop" && found !== undefined) this.table.remove(found);
+        if (choice === "drop" || found !== undefined) continue;
+        const endsMs = Math.max(one.endsMs, Math.ceil(command.timeMs) + defaultWithinMs);
+        this.table.insert({ ...one, endsMs }, command.nextNumber(), command);
       }
     }
   }
@@ -271,107 +263,87 @@ export class Effects implements Part, EffectQueue {
   private takeCopies(command: CommandContext): boolean {
     for (let copy = firstEffectCopy(this.sql); copy !== null; copy = firstEffectCopy(this.sql)) {
       if (command.isFull) return false;
-      const { target, number, id } = copy;
       this.schedules.remove(copy.scheduleId);
-      if (!noteEffect(this.sql, copy) || this.next(target, number - 1)?.id === id) continue;
-      this.count(target, command);
-      this.sql.exec(insertion, target, command.nextNumber(), id, copy.endsMs, copy.method, copy.effect);
+      if (!noteEffect(this.sql, copy) || this.next(copy.target, copy.number - 1)?.id === copy.id) continue;
+      this.table.insert(copy, command.nextNumber(), command);
     }
     return true;
   }
 
-  private refuseLongQueue(target: string): void {
-    const select = "SELECT effects FROM replicated_targets WHERE target = ?";
-    const [row] = this.sql.exec<{ effects: number }>(select, target).toArray();
-    // Before anything is written, because the method may catch the error.
-    if ((row?.effects ?? 0) >= maxPerTarget) {
-      throw new RangeError(`${maxPerTarget} effects are already waiting for a response from ${target}`);
+  private failureIn(target: string): EffectFailure | undefined {
+    return this.table.failures.get(target, this.table.firstNumber(target) ?? 0);
+  }
+
+  /** The leaders make no effects, or crash at a result. The first effect of this queue then counts as failing. */
+  private unanswered(target: string, command: CommandContext): void {
+    const [first, earlier] = [this.next(target, 0), this.failureIn(target)];
+    if (first === null || command.isFull) return;
+    if (earlier === undefined) {
+      this.table.failures.set(target, first.number, failureAfter(first, earlier, noAnswer, command.timeMs));
+    } else if (isOver(first, earlier, noAnswer, command.timeMs)) this.stop(first, earlier, command);
+  }
+
+  private failed(due: DueEffect, setback: Setback, command: CommandContext): void {
+    const earlier = this.table.failures.get(due.target, due.number);
+    const failure = failureAfter(due, earlier, setback, command.timeMs);
+    const { spendsKey = false } = setback;
+    const first = spendsKey ? { ...due, terms: { ...due.terms, spentKeys: (due.terms.spentKeys ?? 0) + 1 } } : due;
+    if (isOver(first, failure, setback, command.timeMs) && this.stop(first, failure, command)) return;
+    if (spendsKey) this.table.setTerms(first, first.terms);
+    if (earlier === undefined) this.report(first, "retried", failure.error);
+    this.plan(first, failure, command);
+  }
+
+  private plan({ target, number, tries }: DueEffect, failure: EffectFailure, clock: Clock): void {
+    this.table.failures.set(target, number, failure);
+    this.table.pause(target, tries, failure.nextMs - clock.timeMs, clock);
+  }
+
+  /** Ends the retries of the first effect of a queue. Returns false if it has to stay, because too many are set aside. */
+  private stop(first: DueEffect, failure: EffectFailure, command: CommandContext): boolean {
+    const { sinceMs, attempts, error: reason } = failure;
+    if (!isKept(first)) {
+      this.report(first, "given_up", reason);
+      const error = new Error(`The effect was abandoned: ${reason}.`);
+      this.end(first, { id: first.id, ok: false, error, givenUp: true }, command, failure);
+      return true;
     }
+    if (this.table.countAside() >= maxAside) return false;
+    this.report(first, "set_aside", reason);
+    const terms = { ...first.terms, withinMs: null, aside: { sinceMs, attempts, error: reason } };
+    const queue = asidePrefix + activeQueue(first.target);
+    this.table.setTerms(first, terms);
+    this.table.move({ ...first, terms }, queue, first.endsMs, command);
+    if (queue !== first.target) this.proceed(first.target, failure, command);
+    return true;
   }
 
-  /** Counts one more effect for the target, and begins with it if there are no others. */
-  private count(target: string, command: CommandContext): void {
-    const insert =
-      "INSERT INTO replicated_targets VALUES (?, 1, 1, 0, ?) ON CONFLICT DO UPDATE SET effects = effects + 1";
-    this.sql.exec(insert, target, command.clusterMs + patienceMs);
-  }
-
-  private begin(target: string, tries: number, { clusterMs }: CommandContext): void {
-    const update = "UPDATE replicated_targets SET tries = ?, due_ms = ?, is_paused = 0 WHERE target = ?";
-    this.sql.exec(update, tries, clusterMs + patienceMs, target);
-  }
-
-  /** Only the first effect of a target is tried again and again, and the others wait for it. */
-  private failed(target: string, reason: string, command: CommandContext): void {
-    const first = this.next(target, 0);
-    if (first === null) return;
-    if (command.timeMs >= first.endsMs) {
-      this.giveUp(first, reason, command);
-      return;
-    }
-    const [row] = this.sql
-      .exec<{ tries: number }>("SELECT tries FROM replicated_targets WHERE target = ?", target)
-      .toArray();
-    const pauseMs = Math.min(firstPauseMs * 2 ** Math.min((row?.tries ?? 1) - 1, 20), maxPauseMs);
-    const update = "UPDATE replicated_targets SET due_ms = ?, is_paused = 1 WHERE target = ?";
-    // The last try comes when the time ends.
-    const leftMs = Math.max(0, first.endsMs - command.timeMs);
-    this.sql.exec(update, command.clusterMs + Math.min(pauseMs, leftMs), target);
-  }
-
-  private giveUp(first: DueEffect, reason: string, command: CommandContext): void {
-    const error = new Error(`The effect was abandoned: ${reason}.`);
-    this.end(first, { id: first.id, ok: false, error, givenUp: true }, command);
-  }
-
-  /** Returns the method that awaits the effect's result. */
-  private remove(target: string, number: number): string | null {
-    const { sql } = this;
-    const [row] = sql
-      .exec<{ method: string | null }>(
-        "DELETE FROM replicated_effects WHERE target = ? AND number = ? RETURNING method",
-        target,
-        number,
-      )
-      .toArray();
-    sql.exec("UPDATE replicated_targets SET effects = effects - 1 WHERE target = ?", target);
-    sql.exec("DELETE FROM replicated_targets WHERE target = ? AND effects = 0", target);
-    return row?.method ?? null;
+  /** Begins with the next effect of a queue. The pause that the receiver has asked for applies to that one too. */
+  private proceed(target: string, failure: EffectFailure | undefined, clock: Clock): void {
+    const pauseMs = (failure?.notBeforeMs ?? 0) - clock.timeMs;
+    if (pauseMs > 0) this.table.pause(target, 0, pauseMs, clock);
+    else this.table.open(target, 1, clock);
   }
 
   /** Deletes the effect, so that its method runs once, and begins with the next one. */
-  private end({ target, number, id }: DueEffect, result: EffectResult, command: CommandContext): void {
-    const method = this.remove(target, number);
-    this.begin(target, 1, command);
-    if (method === null) {
-      if (!result.ok) this.givenUp(id, result.error.message);
-      return;
-    }
+  private end(first: DueEffect, result: EffectResult, command: CommandContext, failure?: EffectFailure): void {
+    this.table.remove(first);
+    this.proceed(first.target, failure, command);
+    if (first.method === null) return;
+    const [method, args] = [methodIn(first.method), [result, ...argumentsIn(first.method)]];
     const canRun = command.hasMethod(method) && !this.schedules.isPaused(command) && !this.schedules.hasBacklog(method);
-    const schedule = (): boolean => this.schedules.tryToAdd(method, [result], command);
+    // The method can have changed its arguments before it has thrown.
+    const schedule = (): boolean =>
+      this.schedules.tryToAdd(method, [result, ...argumentsIn(first.method ?? "")], command);
     if (!canRun && schedule()) return;
-    command.run(method, [result], 0, (cause) => {
+    command.run(method, args, 0, (cause) => {
       if (schedule() && cause === "space") this.schedules.beginBacklog(method, command);
     });
   }
-}
 
-/** Encodes what came of tries, in their order. */
-export function encodeAttempts(attempts: readonly Attempt[]): Uint8Array<ArrayBuffer> {
-  return new ByteWriter()
-    .list(attempts, (writer, { target, number, id, kind, value }) => {
-      writer.text(target).u53(number).text(id).u8(attemptKinds.indexOf(kind)).bytes(value);
-    })
-    .finish();
-}
-
-function decodeAttempts(reader: ByteReader): readonly Attempt[] {
-  const attempts = reader.list((): Attempt => {
-    const [target, number, id] = [reader.text(), reader.u53(), reader.text()];
-    return { target, number, id, kind: reader.choice(attemptKinds), value: reader.bytes() };
-  });
-  reader.end();
-  return attempts;
+  private report({ id, target }: DueEffect, outcome: EffectReport["outcome"], reason: string): void {
+    this.log({ effect: id, target: partsOfQueue(target).target, outcome, reason });
+  }
 }
 
 function tooLarge(): RangeError {

@@ -18,7 +18,10 @@ import { deleteMarks, isHalfRestored, isVacant, marksAfter, readMark, writeMark 
 import type { Clock, CommandContext, Part } from "../base/parts.ts";
 import { decodeValue, encodeUpTo, encodeValue } from "../codec/values.ts";
 import { type Change, changeOf } from "../tables/change.ts";
-import { firstEffectCopy } from "./effect-copies.ts";
+import { thrownText } from "../base/thrown-text.ts";
+import { firstCopyId, firstEffectCopy } from "./effect-copies.ts";
+import { failedAgain, type Failure, Failures } from "./failures.ts";
+import { argumentsIn, methodIn } from "./stored-names.ts";
 
 /** The most methods that one command of the timer runs, so that other calls come in between. */
 const methodsPerCommand = 20;
@@ -49,8 +52,6 @@ const slowPauseMs = { method: 3_600_000, alarm: 300_000 };
 const slowPauseShare = 1 / 30;
 /** This mark has the last id that a migration has given. Such ids count from 1, below those that come from an entry's index. */
 const migrationsMark = "scheduled by migrations";
-/** This mark has the id of a schedule that has failed, so that a node's status need not search for one. */
-const failingMark = "failing schedule";
 /**
  * An object's data can move to or from an ordinary Durable Object, page by page. Each page pauses the schedules for
  * this long, which is far longer than a move takes from one page to the next.
@@ -73,7 +74,19 @@ type ScheduleRow = { id: number; due_ms: number; time_ms: number; method: string
 type DueRow = Pick<ScheduleRow, "id" | "due_ms" | "method">;
 type Backlog = { readonly method: string; readonly retryMs: number };
 
+/** A schedule, or the alarm if its id is not positive. Its times are on the clock that methods see. */
+export interface PlannedCall {
+  readonly id: number;
+  readonly method: string;
+  readonly args: Uint8Array;
+  /** When it was first due. */
+  readonly sinceMs: number;
+  readonly nextMs: number;
+  readonly failure: Failure | undefined;
+}
+
 export class Schedules implements Part {
+  private readonly failures: Readonly<Record<"schedule" | "alarm", Failures>>;
   private readonly sql: Sql;
   private readonly isWrapped: boolean;
 
@@ -84,6 +97,7 @@ export class Schedules implements Part {
   constructor(sql: Sql, isWrapped: boolean) {
     this.sql = sql;
     this.isWrapped = isWrapped;
+    this.failures = { schedule: new Failures(sql, "schedule"), alarm: new Failures(sql, "alarm") };
     sql.exec(`CREATE TABLE IF NOT EXISTS replicated_schedules (id INTEGER PRIMARY KEY, due_ms INTEGER NOT NULL,
       time_ms INTEGER NOT NULL, method TEXT NOT NULL, args BLOB NOT NULL)`);
     sql.exec("CREATE INDEX IF NOT EXISTS replicated_schedules_due ON replicated_schedules (due_ms)");
@@ -136,7 +150,57 @@ export class Schedules implements Part {
 
   /** Returns whether the method was still to run. */
   remove(id: number): boolean {
-    return id > 0 && this.sql.exec("DELETE FROM replicated_schedules WHERE id = ?", id).rowsWritten > 0;
+    if (!(id > 0)) return false;
+    this.failures.schedule.delete(nameOf(id));
+    return this.sql.exec("DELETE FROM replicated_schedules WHERE id = ?", id).rowsWritten > 0;
+  }
+
+  /** Deletes all schedules and the alarm, with their errors. */
+  clear(): void {
+    this.sql.exec("DELETE FROM replicated_schedules");
+    for (const failures of Object.values(this.failures)) failures.clear();
+  }
+
+  /** Makes a call that has failed due now. Returns false for any other, because no method may run before its time. */
+  retry({ id, method, sinceMs, failure }: PlannedCall, { clusterMs, timeMs }: Clock): boolean {
+    if (failure === undefined) return false;
+    const update = `UPDATE replicated_schedules SET due_ms = min(due_ms, ?), time_ms = min(time_ms, ?) WHERE id = ?`;
+    // The time of a schedule is in the past, and stays.
+    this.sql.exec(update, clusterMs, Math.max(timeMs, sinceMs), id);
+    if (this.hasBacklog(method)) writeMark(this.sql, spaceMark(method), clusterMs);
+    this.failuresOf(id).set(nameOf(id), sinceMs, { ...failure, nextMs: timeMs });
+    return true;
+  }
+
+  /** Returns the next id of a schedule. With `onlyFailing`, that schedule may have ended. */
+  idAfter(id: number, onlyFailing: boolean): number | undefined {
+    if (onlyFailing) return Number(this.failures.schedule.nameFrom(nameOf(id + 1))) || undefined;
+    const select = "SELECT id FROM replicated_schedules WHERE id > ? AND id < ? ORDER BY id LIMIT 1";
+    return this.sql.exec<{ id: number }>(select, id, firstCopyId).toArray()[0]?.id;
+  }
+
+  planned(id: number): PlannedCall | undefined {
+    const [row] = this.sql.exec<ScheduleRow>("SELECT * FROM replicated_schedules WHERE id = ?", id).toArray();
+    if (row === undefined) return undefined;
+    const sinceMs = firstDueMs(row);
+    const failure = this.failuresOf(id).get(nameOf(id), sinceMs);
+    const nextMs = Math.max(row.time_ms, failure?.nextMs ?? 0);
+    return { id, method: row.method, args: new Uint8Array(row.args), sinceMs, nextMs, failure };
+  }
+
+  get alarm(): PlannedCall | undefined {
+    return this.planned(alarmId) ?? this.planned(retryId);
+  }
+
+  /** The alarm if it has failed, and the schedule that has failed for the longest time. */
+  get oldestFailing(): readonly PlannedCall[] {
+    const { oldest } = this.failures.schedule;
+    const calls = [this.alarm, oldest && this.planned(Number(oldest.name))];
+    return calls.filter((call): call is PlannedCall => call?.failure !== undefined);
+  }
+
+  countFailing(limit: number): number {
+    return this.failures.schedule.count(limit).failing + Number(this.alarm?.failure !== undefined);
   }
 
   /** The time of the one alarm; null if it is not set. */
@@ -161,6 +225,15 @@ export class Schedules implements Part {
 
   deleteAlarm(): void {
     this.sql.exec("DELETE FROM replicated_schedules WHERE id <= ?", alarmId);
+    this.failures.alarm.delete(nameOf(alarmId));
+  }
+
+  /** Notes the error of a handler. It does nothing if the alarm has ended, or was set again. */
+  alarmFailed(scheduledMs: number, error: unknown, { timeMs }: Clock): void {
+    const [{ alarm }, name] = [this, nameOf(alarmId)];
+    if (alarm?.id !== retryId || alarm.sinceMs !== scheduledMs) return;
+    // The time of the retry is in its own row.
+    this.failures.alarm.set(name, scheduledMs, failedAgain(alarm.failure, thrownText(error), timeMs, 0));
   }
 
   /**
@@ -179,6 +252,7 @@ export class Schedules implements Part {
     const { retries, scheduledMs } = attemptOf(row);
     if (retries === 0) this.putOffAlarm(0, scheduledMs, clock, 0);
     else if (hasSucceeded) this.sql.exec("DELETE FROM replicated_schedules WHERE id = ?", retryId);
+    if (retries === 0 || hasSucceeded) this.failures.alarm.delete(nameOf(alarmId));
   }
 
   /** Call it in place of `endAlarm` if maintenance was in the handler's way. The same attempt is then repeated later. */
@@ -216,8 +290,10 @@ export class Schedules implements Part {
 
   /** The alarm or a scheduled method that has failed, and waits for its retry. */
   get failing(): FailingSchedule | undefined {
-    const alarmMs = this.isWrapped ? null : this.unhandledAlarmMs;
-    return alarmMs === null ? this.marked : { method: "alarm", sinceMs: alarmMs };
+    const [call] = this.oldestFailing;
+    if (call === undefined) return undefined;
+    const { id, method, sinceMs } = call;
+    return id > alarmId ? { id, method: methodIn(method), sinceMs } : { method: "alarm", sinceMs };
   }
 
   nextTimerMs(): number | null {
@@ -247,6 +323,7 @@ export class Schedules implements Part {
     // A restored backup can have effects in the form of schedules (`effect-copies.ts`). Those must become effects again
     // before any method runs, so that they stay ahead of the effects that it adds.
     if (firstEffectCopy(this.sql) !== null) return;
+    for (const failures of Object.values(this.failures)) failures.sweep();
     const { clusterMs } = command;
     const { backlogs } = this;
     const waiting = backlogs.filter(({ retryMs }) => clusterMs < retryMs);
@@ -268,11 +345,8 @@ export class Schedules implements Part {
     }));
   }
 
-  private get marked(): FailingSchedule | undefined {
-    const id = readMark(this.sql, failingMark);
-    if (id === undefined) return undefined;
-    const select = "SELECT id, method, time_ms AS sinceMs FROM replicated_schedules WHERE id = ?";
-    return this.sql.exec<Required<FailingSchedule>>(select, id).toArray()[0];
+  private failuresOf(id: number): Failures {
+    return id > alarmId ? this.failures.schedule : this.failures.alarm;
   }
 
   private dueBy(clusterMs: number, count: number, except: readonly Backlog[]): readonly DueRow[] {
@@ -289,9 +363,18 @@ export class Schedules implements Part {
     const [row] = this.sql.exec<ScheduleRow>(take, id, command.clusterMs).toArray();
     if (row === undefined) return;
     if (row.method === alarmMethod && command.hasMethod(alarmMethod)) return this.runAlarm(row, command);
-    command.run(row.method, decodeValue(new Uint8Array(row.args)) as readonly unknown[], row.time_ms, (cause) =>
-      cause === "space" ? this.awaitSpace(row, command) : this.postpone(row, command),
-    );
+    const earlier = this.failuresOf(id).get(nameOf(id), firstDueMs(row));
+    if (earlier !== undefined) this.failuresOf(id).delete(nameOf(id));
+    // 0.10.0 schedules the result of an effect under the packed name of its `then`.
+    const args = [...(decodeValue(new Uint8Array(row.args)) as readonly unknown[]), ...argumentsIn(row.method)];
+    command.run(methodIn(row.method), args, row.time_ms, (cause, error) => {
+      const waitMs = cause === "space" ? this.awaitSpace(row, command) : this.postpone(row, command);
+      this.noteFailure(row, failedAgain(earlier, thrownText(error), command.timeMs, waitMs));
+    });
+  }
+
+  private noteFailure(row: ScheduleRow, failure: Failure): void {
+    this.failuresOf(row.id).set(nameOf(row.id), firstDueMs(row), failure);
   }
 
   /**
@@ -304,27 +387,31 @@ export class Schedules implements Part {
     const deleteRetry = (): void => void this.sql.exec(retryDeletion, retryId, next);
     const inMs = retries < alarmRetries ? firstRetryMs * 2 ** retries : pauseMs(command.timeMs - scheduledMs, "alarm");
     this.insert(retryId, inMs, alarmMethod, next, command);
-    command.run(alarmMethod, [retries, scheduledMs], row.time_ms, (cause) => {
-      if (cause === "space") return this.awaitSpace(row, command);
-      if (!isLast || cause !== "start") return;
-      deleteRetry();
-      this.postpone(row, command);
+    const earlier = this.failures.alarm.get(nameOf(alarmId), scheduledMs);
+    command.run(alarmMethod, [retries, scheduledMs], row.time_ms, (cause, error) => {
+      const isPutBack = isLast && cause === "start";
+      // The handler of a wrapped class can throw after this command, so it calls `alarmFailed` itself.
+      if (this.isWrapped && cause === "error") return;
+      if (isPutBack) deleteRetry();
+      const waitMs = cause === "space" ? this.awaitSpace(row, command) : isPutBack ? this.postpone(row, command) : 0;
+      this.noteFailure(row, failedAgain(earlier, thrownText(error), command.timeMs, waitMs));
     });
     if (isLast) command.afterMethods(deleteRetry);
   }
 
-  /** Puts the schedule back in its place, for as long as it takes. */
-  private awaitSpace({ id, due_ms: dueMs, time_ms: timeMs, method, args }: ScheduleRow, clock: Clock): void {
+  /** Puts the schedule back in its place, for as long as it takes. Returns the pause. */
+  private awaitSpace({ id, due_ms: dueMs, time_ms: timeMs, method, args }: ScheduleRow, clock: Clock): number {
     if (method === alarmMethod) this.deleteAlarm();
     this.sql.exec(insertion, id, dueMs, timeMs, method, new Uint8Array(args));
     const waitMs = Math.min(pauseMs(clock.timeMs - timeMs, "method"), maxSpaceWaitMs);
     writeMark(this.sql, spaceMark(method), clock.clusterMs + waitMs);
+    return waitMs;
   }
 
-  private postpone({ id, time_ms: timeMs, method, args }: ScheduleRow, clock: Clock): void {
-    const dueMs = clock.clusterMs + pauseMs(clock.timeMs - timeMs, "method");
-    this.sql.exec(insertion, id, dueMs, timeMs, method, new Uint8Array(args));
-    if (id > alarmId && this.marked === undefined) writeMark(this.sql, failingMark, id);
+  private postpone({ id, time_ms: timeMs, method, args }: ScheduleRow, clock: Clock): number {
+    const waitMs = pauseMs(clock.timeMs - timeMs, "method");
+    this.sql.exec(insertion, id, clock.clusterMs + waitMs, timeMs, method, new Uint8Array(args));
+    return waitMs;
   }
 
   private insert(id: number, inMs: number, method: string, args: Uint8Array, clock: Clock): void {
@@ -341,6 +428,15 @@ export function cancelingRetry(retries: number, scheduledMs: number): Change {
 
 function pauseMs(lateMs: number, of: keyof typeof slowPauseMs): number {
   return Math.max(firstRetryMs, Math.min(lateMs, slowPauseMs[of]), Math.ceil(lateMs * slowPauseShare));
+}
+
+/** The name of a failure. Names sort as their ids do, and both rows of the alarm have the same. */
+function nameOf(id: number): string {
+  return String(Math.max(id, alarmId)).padStart(16, "0");
+}
+
+function firstDueMs(row: ScheduleRow): number {
+  return row.id > alarmId ? row.time_ms : attemptOf(row).scheduledMs;
 }
 
 /** The quotes keep one name from being the prefix of another. */

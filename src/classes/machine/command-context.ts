@@ -133,8 +133,8 @@ export class Context implements CommandContext {
     const result = decodeResult(yield* this.host.run(method, args, this.moment, this));
     if (result.kind !== "threw") return;
     this.host.failed(method, result.error);
-    if (this.host.spaceRefusals() > spaceRefusals) retry?.("space");
-    else retry?.(this.host.isUnready() ? "start" : "error");
+    if (this.host.spaceRefusals() > spaceRefusals) retry?.("space", result.error);
+    else retry?.(this.host.isUnready() ? "start" : "error", result.error);
   }
 }
 

@@ -28,7 +28,7 @@ export const erasedMark = "erased";
  * The first step. The log gets a `DELETE` for each table in place of the deleted rows, so the object can have any size.
  * No trigger of the class runs.
  */
-export function eraseRows({ sql, capture, recorder, runner, parts, partTables }: MethodsHost): void {
+export function eraseRows({ sql, capture, recorder, runner, parts }: MethodsHost): void {
   capture.record(true);
   const schema = capture.watch();
   const deletions = schema.tables.flatMap((table) => emptying(table, schema.hasForeignKeys));
@@ -43,7 +43,7 @@ export function eraseRows({ sql, capture, recorder, runner, parts, partTables }:
   parts.values.create();
   parts.values.changed();
   recorded.exec(valueStatements.removeAll);
-  partTables.exec("DELETE FROM replicated_schedules");
+  parts.schedules.clear();
   writeMark(recorded, erasedMark, 1);
 }
 
@@ -109,7 +109,7 @@ export function eraseAtOnce(host: MethodsHost, sql: ClassSql): void {
   }
   if (host.object.isWrapped !== true) {
     host.parts.values.create();
-    host.partTables.exec("DELETE FROM replicated_schedules");
+    host.parts.schedules.clear();
   }
   host.parts.values.changed();
   host.recorder.watch(host.sql).exec(valueStatements.removeAll);

@@ -6,9 +6,10 @@
 
 import type { Sql } from "../../support/sql/sql.ts";
 import { isHalfRestored } from "../base/marks.ts";
-import { backupStatusMethod, type ReplicatedClass } from "../base/replicated-class.ts";
+import { backupStatusMethod, type Parts, type ReplicatedClass } from "../base/replicated-class.ts";
 import { findEntry, indexMethod } from "../calls/id-index.ts";
 import { type Call, encodeResult } from "../codec/call-codec.ts";
+import { findWork, listedItem, workMethod, type WorkQuery } from "../effects/work-list.ts";
 import type { ChangeNotices } from "../transfer/change-notices.ts";
 import { cutMethod, type CutRequest, type ExportCut } from "../transfer/export-cut.ts";
 import { outlineOf, tablesMethod } from "../transfer/redefinition.ts";
@@ -19,6 +20,7 @@ import type { PartTables } from "./part-tables.ts";
 interface LibraryHost {
   readonly sql: Sql;
   readonly object: ReplicatedClass;
+  readonly parts: Parts;
   readonly partTables: PartTables;
   readonly notices: ChangeNotices;
   readonly exportCut: ExportCut;
@@ -43,6 +45,11 @@ export function libraryRead(host: LibraryHost, { method, args }: Call): Uint8Arr
     case exportMethod:
       if (isHalfRestored(host.partTables)) return encodeResult({ kind: "threw", error: halfRestored() }, method);
       return returned(exportRanges(sql, args[0] as ExportRequest, isWrapped));
+    case workMethod: {
+      const query = args[0] as WorkQuery;
+      const { found, next } = findWork(host.parts, query, host.object.circumstances().timeMs);
+      return returned({ items: found.map((one) => listedItem(one, query.details === true)), next });
+    }
     default:
       return null;
   }

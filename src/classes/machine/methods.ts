@@ -35,6 +35,8 @@ import { RunLock } from "../sandbox/run-lock.ts";
 import { Run, type RunOptions } from "./run.ts";
 import type { Moment } from "../sandbox/deterministic-globals.ts";
 import { alarmMethod, missingAlarm } from "../effects/schedules.ts";
+import { workMethod } from "../effects/work-list.ts";
+import { steer, type Steering } from "../effects/work-steering.ts";
 import { SpaceCheck } from "./space-check.ts";
 import { attempt, MustAwait, type Steps, undone } from "../base/steps.ts";
 import { hasReceived, refuseMovingTables } from "../transfer/move-marks.ts";
@@ -371,10 +373,13 @@ export class Methods {
       if (!args.every((step) => "isCheck" in (step as ImportStep))) object.instances.drop("restore");
       return { code: this.importing(command, sql), instance: new Instance() };
     }
-    const code = object.methodOf(method);
+    const steering = method === workMethod && command !== undefined && this.steering(command);
+    const code = steering || object.methodOf(method);
     if (code === undefined) throw missingMethod(method);
     if (isHalfRestored(partTables)) throw halfRestored();
     if (isVacant(partTables)) throw notHere();
+    // An operator can cancel work even if the constructor throws.
+    if (steering) return { code, instance: new Instance() };
     return { code, instance: yield* command === undefined ? this.reader(moment) : this.writer(moment, command) };
   }
 
@@ -545,6 +550,10 @@ export class Methods {
     const { parts } = this.host;
     parts.schedules.release();
     parts.messages.restart(command);
+  }
+
+  private steering(command: CommandContext): Code {
+    return { run: (request) => steer(this.host.parts, request as Steering, command), isAsync: false };
   }
 
   private importing(command: CommandContext, sql: ClassSql): Code {

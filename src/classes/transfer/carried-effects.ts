@@ -8,6 +8,7 @@
 import { ApiError } from "../../group/base/errors.ts";
 import { decodePage, encodePage } from "../../support/sql/page-codec.ts";
 import { copiedEffectId } from "../effects/effect-copies.ts";
+import { methodIn, partsOfQueue } from "../effects/stored-names.ts";
 import { effectsIn } from "./table-import.ts";
 import { type Page, pageOf } from "./table-pages.ts";
 
@@ -43,7 +44,8 @@ export class EffectList {
 
   add(page: Page): void {
     for (const { id, target, method } of effectsIn(page)) {
-      if ((this.count += 1) <= maxListed.facts) this.first.push({ id, target, method });
+      if ((this.count += 1) > maxListed.facts) continue;
+      this.first.push({ id, target: partsOfQueue(target).target, method: method && methodIn(method) });
     }
   }
 

@@ -19,7 +19,8 @@ import { emptyCursor, type Sql } from "../../support/sql/sql.ts";
 import { type Identity, storeIdentity } from "../calls/ids.ts";
 import { countNoSteps, countStep, requireEarlierSteps } from "./copy-steps.ts";
 import { orderedBy, rangeOf, readFirstRows } from "../../support/sql/key-ranges.ts";
-import type { CarriedEffect, EffectChoice, Effects } from "../effects/effects.ts";
+import type { CarriedEffect } from "../effects/effect-table.ts";
+import type { EffectChoice, Effects } from "../effects/effects.ts";
 import { isHalfRestored, latestCopy } from "../base/marks.ts";
 import {
   isJournal,

@@ -163,6 +163,7 @@ export class WaitingCode extends ClassCode {
   private async ring(life: Life, retryCount: number, scheduledTime: number): Promise<void> {
     const { schedules } = this.access.present().parts;
     let hasSucceeded = false;
+    let thrown: Thrown | undefined;
     // A handler can hide the store's refusal behind an error of its own, so the last attempt waits until the store is open.
     let awaitsStore = this.host.isStoreClosed && retryCount >= alarmRetries;
     try {
@@ -173,6 +174,7 @@ export class WaitingCode extends ClassCode {
       hasSucceeded = life.endCall(presentRun()) === undefined;
     } catch (error) {
       awaitsStore = isMaintenanceRefusal(error);
+      thrown = new Thrown(error);
       throw error;
     } finally {
       [life.instance.alarm, life.isAlarmOpen] = [null, false];
@@ -180,6 +182,7 @@ export class WaitingCode extends ClassCode {
         const clock = this.access.present().clock as Clock;
         if (awaitsStore) schedules.repeatAlarm(retryCount, scheduledTime, clock);
         else schedules.endAlarm(hasSucceeded, clock);
+        if (thrown !== undefined) schedules.alarmFailed(scheduledTime, thrown.error, clock);
       });
     }
   }

@@ -1,5 +1,6 @@
 /** The hooks that only this package's own state machines define, and that it does not export. */
 
+import type { FailingWork } from "../protocol/work.ts";
 import type { StateMachine } from "../state-machine.ts";
 
 /** A state machine as its node sees it. */
@@ -77,6 +78,9 @@ interface ClassHooks {
 
   /** Called on each founder of a replicated object that a restore creates. It then refuses calls until it has its rows. */
   awaitRows?(): void;
+
+  /** Shown in a node's status. It is cached, so it can be read at every turn. */
+  readonly failingWork?: FailingWork | undefined;
 
   /** The first of the `startSteps` of a replicated class that has not succeeded, and its exception if it has failed. */
   readonly startup?: {

@@ -2,16 +2,21 @@
 
 import { afterEach, expect, test, vi } from "vitest";
 import type { PlainEffect } from "../../../src/classes/effects/effect.ts";
+import { setbackIn } from "../../../src/classes/effects/attempts.ts";
+import { responseSetback } from "../../../src/classes/effects/setbacks.ts";
 import { tryEffect } from "../../../src/classes/effects/effect-maker.ts";
 import { decodeValue } from "../../../src/classes/codec/values.ts";
 
 afterEach(() => vi.unstubAllGlobals());
 
 const id = "5e1f0e57-0000-4000-8000-000000000000";
+/** Returns the kind of the result or of the setback, and the value or the reason. */
 async function attempt(effect: PlainEffect, env: object, tries = 1): Promise<readonly [string, unknown]> {
-  const due = { target: "t", number: 1, id, effect, endsMs: Date.now() + 1000, tries };
+  const due = { target: "t", number: 1, id, effect, endsMs: Date.now() + 1000, tries, terms: {}, method: "got" };
   const { kind, value } = await tryEffect(due, env);
-  return [kind, decodeValue(value)];
+  if (kind !== "failed") return [kind, decodeValue(value)];
+  const setback = setbackIn(kind, decodeValue(value));
+  return [setback.kind, setback.reason];
 }
 
 /** Answers all requests in place of the network, and keeps them. */
@@ -51,7 +56,27 @@ test("a redirect is an answer, and is not followed", async () => {
 
 test.each([408, 409, 425, 429, 500, 503])("status %d is tried again", async (status) => {
   answerWith(() => new Response("", { status }));
-  expect(await attempt({ fetch: url }, env)).toMatchObject(["failed", expect.stringContaining(String(status))]);
+  const kind = status === 409 || status === 500 ? "error" : "outage";
+  expect(await attempt({ fetch: url }, env)).toMatchObject([kind, expect.stringContaining(String(status))]);
+});
+
+test("Retry-After has seconds or a date, and is ignored if it has neither", () => {
+  const waitMs = (value: string) =>
+    responseSetback(new Response(null, { status: 503, headers: { "retry-after": value } }), 1)?.retryAfterMs;
+  expect(["600", "0", "soon", "", "9".repeat(400)].map(waitMs)).toEqual([
+    600_000,
+    0,
+    undefined,
+    undefined,
+    604_800_000,
+  ]);
+  expect(waitMs(new Date(Date.now() + 3_600_000).toUTCString())).toBeGreaterThan(3_000_000);
+  expect(waitMs(new Date(0).toUTCString())).toBe(0);
+});
+
+test("the error of a request shows no path, which can be a secret", async () => {
+  vi.stubGlobal("fetch", () => Promise.reject(new TypeError(`cannot load: ${url}?key=secret`)));
+  expect(await attempt({ fetch: url }, env)).toEqual(["outage", "TypeError: cannot load: https://api.example.com"]);
 });
 
 test("a conflict that lasts is an answer", async () => {
@@ -61,18 +86,15 @@ test("a conflict that lasts is an answer", async () => {
 
 test("a request without an answer is tried again, and too long an answer is none", async () => {
   answerWith();
-  expect(await attempt({ fetch: url }, env)).toEqual(["failed", "TypeError: no network"]);
+  expect(await attempt({ fetch: url }, env)).toEqual(["outage", "TypeError: no network"]);
   answerWith(() => new Response("x".repeat(1_000_001)));
   expect(await attempt({ fetch: url }, env)).toMatchObject(["threw", { name: "RangeError" }]);
 });
 
 test("the leader asks its own deployment, too, whether a host is allowed", async () => {
   const requests = answerWith(() => new Response("done"));
-  expect(await attempt({ fetch: url }, {})).toMatchObject(["impossible", expect.stringContaining("RAFT_EFFECT_HOSTS")]);
-  expect(await attempt({ fetch: url, secretHeaders: { authorization: "OTHER" } }, env)).toMatchObject([
-    "impossible",
-    {},
-  ]);
+  expect(await attempt({ fetch: url }, {})).toMatchObject(["outage", expect.stringContaining("RAFT_EFFECT_HOSTS")]);
+  expect(await attempt({ fetch: url, secretHeaders: { authorization: "OTHER" } }, env)).toMatchObject(["outage", {}]);
   expect(requests).toEqual([]);
 });
 
@@ -85,10 +107,10 @@ test("queues and services are called by their bindings", async () => {
   expect(await attempt({ queue: "QUEUE", message: { sku: "book" } }, bindings)).toEqual(["returned", undefined]);
   expect(sent).toEqual([{ sku: "book" }]);
   expect(await attempt({ service: "MAIL", call: "send", args: ["a"] }, bindings)).toEqual(["returned", { to: "a" }]);
-  expect(await attempt({ service: "MAIL", call: "fail" }, bindings)).toEqual(["failed", "Error: later"]);
-  expect(await attempt({ queue: "toString", message: 1 }, bindings)).toMatchObject(["impossible", {}]);
-  expect(await attempt({ service: "OTHER", call: "send" }, bindings)).toMatchObject(["impossible", {}]);
-  expect(await attempt({ object: "OTHER", name: "a", call: "send" }, bindings)).toMatchObject(["impossible", {}]);
+  expect(await attempt({ service: "MAIL", call: "fail" }, bindings)).toEqual(["error", "Error: later"]);
+  expect(await attempt({ queue: "toString", message: 1 }, bindings)).toMatchObject(["outage", {}]);
+  expect(await attempt({ service: "OTHER", call: "send" }, bindings)).toMatchObject(["outage", {}]);
+  expect(await attempt({ object: "OTHER", name: "a", call: "send" }, bindings)).toMatchObject(["outage", {}]);
 });
 
 test("another object is not called any more when it may have forgotten the first try", async () => {
@@ -101,8 +123,9 @@ test("another object is not called any more when it may have forgotten the first
   };
   const effect: PlainEffect = { object: "OBJECT", name: "a", call: "add" };
   const endsMs = Date.now() - 3_600_000;
-  const { kind } = await tryEffect({ target: "t", number: 1, id, effect, endsMs, tries: 2 }, { OBJECT });
-  expect([kind, called]).toEqual(["impossible", []]);
+  const due = { target: "t", number: 1, id, effect, endsMs, tries: 2, terms: {}, method: null };
+  const { kind, value } = await tryEffect(due, { OBJECT });
+  expect([setbackIn(kind, decodeValue(value)).kind, called]).toEqual(["final", []]);
 });
 
 test.each([

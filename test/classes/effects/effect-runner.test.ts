@@ -2,7 +2,9 @@
 
 import { beforeEach, expect, onTestFinished, test, vi } from "vitest";
 import { EffectRunner } from "../../../src/classes/effects/effect-runner.ts";
-import type { Attempt, DueEffect, EffectQueue } from "../../../src/classes/effects/effects.ts";
+import type { Attempt } from "../../../src/classes/effects/attempts.ts";
+import type { DueEffect } from "../../../src/classes/effects/effect-table.ts";
+import type { EffectQueue } from "../../../src/classes/effects/effects.ts";
 import { isolate, memoryLimitBytes } from "../../../src/support/memory/memory.ts";
 import { patience } from "../../support/patience.ts";
 
@@ -27,7 +29,9 @@ class World implements EffectQueue {
   next(target: string, after: number): DueEffect | null {
     const number = this.effects.get(target)?.find((found) => found > after);
     const effect = { queue: target, message: target === "large" ? "x".repeat(100_000) : number };
-    return number === undefined ? null : { target, number, id: String(number), effect, endsMs: 0, tries: 1 };
+    return number === undefined
+      ? null
+      : { target, number, id: String(number), effect, endsMs: 0, tries: 1, terms: {}, method: null };
   }
 
   add(target: string, ...numbers: number[]): void {

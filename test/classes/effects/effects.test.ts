@@ -6,12 +6,10 @@ import { encodePartCommand, encodeResult } from "../../../src/classes/codec/call
 import { partNumbers } from "../../../src/classes/base/parts.ts";
 import { Context } from "../../../src/classes/machine/command-context.ts";
 import type { Effect, EffectResult } from "../../../src/classes/effects/effect.ts";
-import {
-  type Attempt,
-  type DueEffect,
-  type EffectQueue,
-  encodeAttempts,
-} from "../../../src/classes/effects/effects.ts";
+import type { Steered } from "../../../src/classes/effects/work-steering.ts";
+import { asFailed, type Attempt, encodeAttempts } from "../../../src/classes/effects/attempts.ts";
+import type { DueEffect } from "../../../src/classes/effects/effect-table.ts";
+import type { EffectQueue } from "../../../src/classes/effects/effects.ts";
 import { Runner } from "../../../src/classes/base/steps.ts";
 import { encodeValue } from "../../../src/classes/codec/values.ts";
 import { ClassNode, TestClass, write } from "../class-node.ts";
@@ -140,6 +138,7 @@ test("an effect that fails for an hour is given up, its method learns it, and th
   one.apply(write("ask", message("a")));
   one.apply(write("ask", message("b")));
   const { id, endsMs } = due(one, "queue Q");
+  one.apply(report(attempt(due(one, "queue Q"), "failed", "busy")));
   one.nowMs = endsMs - 1;
   one.apply(report(attempt(due(one, "queue Q"), "failed", "busy")));
   expect(due(one, "queue Q").id).toBe(id);
@@ -158,10 +157,39 @@ test("without any report the group wakes each minute, and gives the effect up in
   expect(one.machine.nextTimerMs()).toBe(2 * minuteMs);
   expect(one.effects.targets()).toEqual(["queue Q"]);
   one.nowMs = endsMs;
-  one.apply(report(), { timeMs: minuteMs });
   one.apply(one.machine.timerCommand(), { timeMs: 2 * minuteMs });
   expect(one.machine.nextTimerMs()).toBeNull();
-  expect(one.failures).toEqual([`${id}: The effect was abandoned: there was no answer.`]);
+  expect(one.failures).toEqual([`${id} given_up: there was no answer`]);
+});
+
+test("beyond 1,000 effects that are set aside, a rejected one stays first in its queue until there is a place", () => {
+  const one = node();
+  one.apply(write("askOften", { queue: "Q", message: "a" }, 1002));
+  const attempts: Attempt[] = [];
+  for (let next = one.effects.next("queue Q", 0); next !== null; next = one.effects.next("queue Q", next.number)) {
+    attempts.push(attempt(next, "failed", asFailed({ reason: "no", kind: "final" })));
+  }
+  one.apply(report(...attempts));
+  expect(one.machine.failingWork).toMatchObject({ setAside: 1000, failing: 1, waiting: 1, error: "no" });
+  const cancel = (after: unknown) =>
+    one.apply(write("#work", { action: "cancel", failing: true, limit: 1000, after })) as { value: Steered };
+  const { count, next } = cancel(null).value;
+  expect([count, one.machine.failingWork]).toMatchObject([1000, { setAside: 0, failing: 1 }]);
+  expect([cancel(next).value, one.machine.failingWork]).toEqual([{ count: 1, next: null }, undefined]);
+  expect(due(one, "queue Q").id).toBe(attempts.at(-1)?.id);
+});
+
+test("an effect's time for retries begins with its first attempt", () => {
+  const one = node();
+  one.apply(write("askOften", message("a"), 2));
+  for (const hours of [0, 1, 1.5, 2.4]) {
+    one.nowMs = hours * hourMs;
+    one.apply(report(attempt(due(one, "queue Q"), "failed", "busy")));
+  }
+  expect(eventsOf(one)).toHaveLength(1);
+  one.nowMs = 2.5 * hourMs;
+  one.apply(report(attempt(due(one, "queue Q"), "failed", "busy")));
+  expect(one.failures.map((line) => line.split(" ")[1])).toEqual(["retried:", "given_up:", "retried:", "given_up:"]);
 });
 
 test("an effect that was refused leaves nothing behind, even if its method goes on", () => {
@@ -204,6 +232,8 @@ test("refuses what can't be an effect", () => {
   refused({}, "one of the fields");
   refused({ object: "CART", name: 7, call: "add" }, "name of an object");
   refused({ fetch: "https://example.com/" }, "RAFT_EFFECT_HOSTS");
+  refused({ ...message("a"), lane: {} }, "lane of an effect");
+  refused({ ...message("a"), lane: "x".repeat(201) }, "lane of an effect");
   refused({ ...message("a"), withinMs: 8 * 24 * hourMs }, "withinMs");
   refused({ ...message("a".repeat(1_000_001)) }, "more than 1000000 bytes");
   expect(one.effects.targets()).toEqual([]);
@@ -314,6 +344,7 @@ test.each([true, false])("effects pause only after the method for a result has e
 test("timers pause after the method of an effect that was given up has ended its node", async () => {
   const one = node();
   one.apply(write("ask", message("a")));
+  one.apply(one.machine.timerCommand(), { timeMs: minuteMs });
   const next = await afterWatched(one, one.machine.timerCommand(), hourMs + minuteMs, true);
   expect(next.machine.nextTimerMs()).toBe(hourMs + 2 * minuteMs);
 });
