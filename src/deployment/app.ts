@@ -31,6 +31,7 @@ import { hasStore } from "../support/settings/env.ts";
 import { livenessRoutes, probeRoutes } from "./admin-routes/probes.ts";
 import { objectRoutes } from "./admin-routes/objects.ts";
 import { tableRoutes } from "./admin-routes/tables.ts";
+import { workRoutes } from "./admin-routes/work.ts";
 import { misplacedPath, noSuchPath } from "../store/http/known-messages.ts";
 
 export { finishDeletions } from "../store/service/system/groups/deletion.ts";
@@ -89,7 +90,7 @@ export function guardedResources(
   ];
   const ofAdministration = [backupRoutes, archiveRoutes(registrar), clusterRoutes, memberRoutes, probeRoutes];
   const ofCheck = [diagnosisRoutes, scratchRoutes];
-  const ofGroup = [storeRoutes, usageRoutes, tableRoutes, ...ofAdministration, ...ofCheck];
+  const ofGroup = [storeRoutes, usageRoutes, tableRoutes, workRoutes, ...ofAdministration, ...ofCheck];
   return { ofDeployment: ofDeployment.flat(), ofGroup: ofGroup.flat() };
 }
 

@@ -7,3 +7,4 @@ export type * from "./types/objects.ts";
 export type * from "./types/requests.ts";
 export type * from "./types/tables.ts";
 export type * from "./types/tokens.ts";
+export type * from "./types/work.ts";

@@ -38,6 +38,7 @@ import { streamDescription, txnDescription } from "../../store/http/openapi/txn.
 import { type ErrorCode, statusOfCode } from "../../group/base/errors.ts";
 import { objectsDescription } from "./objects.ts";
 import { tablesDescription } from "./tables.ts";
+import { workDescription } from "./work.ts";
 
 /** Each description is a function, so that an isolate compiles and builds it only for a request of the document. */
 const describers = [
@@ -57,6 +58,7 @@ const describers = [
   groupsDescription,
   objectsDescription,
   tablesDescription,
+  workDescription,
   deploymentDescription,
   probesDescription,
   workerDescription,

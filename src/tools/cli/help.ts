@@ -111,6 +111,11 @@ An idle group is refreshed once a minute. --all wakes none, and exits with 4 if 
 Name an object or a state machine with --group BOOK/acme. Values of storage.put are in the table
 replicated_values. In a filter, 42, NULL, x'00ff' and '42' mean what they do in SQL, and ~ means
 contains. A page examines at most 5,000 rows, so it can be short or empty although more follow.`,
+  work: `
+raftctl work list EVENT gig --failing
+raftctl work retry EVENT gig --target 'fetch https://pay.example.com'
+
+An effect that is set aside waits for retry or cancel. Both are safe to repeat. list wakes no object.`,
   dump: `
 raftctl dump --group BOOK/acme | sqlite3 acme.db
 

@@ -57,6 +57,7 @@ const rightsHints = { "--group": "--groups names the groups of a token." };
 const groupHints = { "--group": "Name the group as the argument." };
 const eachGroup = [...group, "--all-groups", "--dry-run"];
 const whichGroups = ["--group", "--all-groups"];
+const whichWork = ["--id", "--target", "--all"];
 const objectRestore = ["--time", "--effects", "--yes"];
 const anyRestore = ["--keep-existing", "--lease-ttl", "--accept-loss", "--dry-run", "--continue", "--yes"];
 const restore = [...group, ...anyRestore, "--into", "--prefix", "--revive-tokens"];
@@ -116,6 +117,14 @@ function objectModes(own: readonly string[], oneOf: Mode["oneOf"] = []): Mode[] 
       uses: [...deployment, ...own],
       oneOf,
     },
+    { uses: [...group, ...own], oneOf },
+  ];
+}
+
+/** The two modes of a command of `work`, whose object is selected either by operands or by `--group`. */
+function workModes(own: readonly string[], oneOf: Mode["oneOf"] = []): Mode[] {
+  return [
+    { name: "with a class", when: hasOperands(1), uses: [...deployment, ...own], oneOf },
     { uses: [...group, ...own], oneOf },
   ];
 }
@@ -299,6 +308,9 @@ export const modes: Readonly<Record<string, readonly Mode[]>> = {
   top: reading({ uses: [...group, table] }),
   tables: reading({ uses: [...group, table] }),
   rows: reading({ uses: [...group, table] }),
+  "work list": reading(...workModes(["--failing", "--target", "--id", "--details", "--limit", "--after", table])),
+  "work retry": workModes(whichWork, [whichWork]),
+  "work cancel": workModes([...whichWork, "--pending", "--yes"], [whichWork, ["--id", "--pending"]]),
   // These only read, but a dump of another source than the one meant must not be taken for it.
   dump: [
     { name: "with a file", when: hasOperands(1), uses: [] },

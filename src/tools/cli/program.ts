@@ -27,6 +27,7 @@ import { addRevertCommand } from "./commands/revert.ts";
 import { addStatusCommands } from "./commands/status.ts";
 import { addSyncKvCommand } from "./commands/sync-kv.ts";
 import { addTableCommands } from "./commands/tables.ts";
+import { addWorkCommand } from "./commands/work.ts";
 import { addTokenCommand } from "./commands/token.ts";
 import { addTopCommand } from "./commands/top.ts";
 import { addTxnCommand } from "./commands/txn.ts";
@@ -89,6 +90,7 @@ export function createProgram(): Command {
   addLockCommands(program);
   program.commandsGroup("Objects and state machines:");
   addTableCommands(program);
+  addWorkCommand(program);
   addDumpCommand(program);
   program.commandsGroup("Cluster:");
   addStatusCommands(program);
