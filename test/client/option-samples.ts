@@ -201,6 +201,9 @@ const ofAdmin: Table<RaftAdmin> = {
   getObject: [["ROOM", "a"], call],
   backUpObject: [["ROOM", "a"], call],
   restoreObject: [["ROOM", "a"], { ...call, backup: "b", time, effects: "send" }],
+  listWork: [[], { ...call, failing: true, target: "alarm", id: "1", details: true, after: "a", limit: 1 }],
+  retryWork: [[], { ...call, id: "1", target: "alarm", all: true }],
+  cancelWork: [[], { ...call, id: "1", target: "alarm", all: true, pending: true }],
   listTables: [[], { ...call, node: "n1" }],
   listRows: [
     ["t"],
