@@ -157,6 +157,7 @@ export const outlines: readonly Outline[] = [
           "Backups, exports and imports":
             "listBackups createBackup restore abandonRestores acceptEmpty exportKeys importKeys",
           "Replicated objects": "listClasses listObjects getObject backUpObject restoreObject",
+          Calls: "callGroup",
           "Tables and dumps": "listTables listRows dump dumpBackup",
         },
       },

@@ -30,6 +30,7 @@ import { forgetChangedTokens, tokenRoutes, usageRoutes } from "../store/http/rou
 import { hasStore } from "../support/settings/env.ts";
 import { livenessRoutes, probeRoutes } from "./admin-routes/probes.ts";
 import { objectRoutes } from "./admin-routes/objects.ts";
+import { callRoutes } from "./admin-routes/call.ts";
 import { tableRoutes } from "./admin-routes/tables.ts";
 import { workRoutes } from "./admin-routes/work.ts";
 import { misplacedPath, noSuchPath } from "../store/http/known-messages.ts";
@@ -90,7 +91,7 @@ export function guardedResources(
   ];
   const ofAdministration = [backupRoutes, archiveRoutes(registrar), clusterRoutes, memberRoutes, probeRoutes];
   const ofCheck = [diagnosisRoutes, scratchRoutes];
-  const ofGroup = [storeRoutes, usageRoutes, tableRoutes, workRoutes, ...ofAdministration, ...ofCheck];
+  const ofGroup = [storeRoutes, usageRoutes, callRoutes, tableRoutes, workRoutes, ...ofAdministration, ...ofCheck];
   return { ofDeployment: ofDeployment.flat(), ofGroup: ofGroup.flat() };
 }
 

@@ -197,6 +197,7 @@ const ofAdmin: Table<RaftAdmin> = {
     { ...load, accept_loss: true, format: "lines", part: 1, source_revision: 5, compare: true },
   ],
   listClasses: [[], call],
+  callGroup: [[{ method: "read" }], { ...call, idempotencyKey: "k", create: true }],
   listObjects: [["ROOM"], { ...call, prefix: "a", after: "a", limit: 1 }],
   getObject: [["ROOM", "a"], call],
   backUpObject: [["ROOM", "a"], call],

@@ -37,6 +37,7 @@ import {
 import { streamDescription, txnDescription } from "../../store/http/openapi/txn.ts";
 import { type ErrorCode, statusOfCode } from "../../group/base/errors.ts";
 import { objectsDescription } from "./objects.ts";
+import { callDescription } from "./call.ts";
 import { tablesDescription } from "./tables.ts";
 import { workDescription } from "./work.ts";
 
@@ -57,6 +58,7 @@ const describers = [
   diagnosisDescription,
   groupsDescription,
   objectsDescription,
+  callDescription,
   tablesDescription,
   workDescription,
   deploymentDescription,

@@ -93,6 +93,8 @@ const statusOf = {
   data_disputed: 503,
   /** The state machine threw an error while it applied the command, which was undone. */
   command_failed: 500,
+  /** The method that an operator has called threw an error. */
+  method_failed: 500,
   /** The group has started empty, although it or its deployment has a backup. An administrator must restore or accept it. */
   awaits_restore: 503,
   /** Nodes respond, but none knows a leader. */

@@ -107,6 +107,13 @@ The token is stored in ~/.config/raftctl/settings.json, and is sent only to that
 without a scheme means https://, except on this machine.`,
   status: `
 An idle group is refreshed once a minute. --all wakes none, and exits with 4 if one is unavailable.`,
+  call: `
+raftctl --group EVENT/gig call reserve '"ada"' 2
+raftctl --group BOOK/acme call --query total
+raftctl call --class EVENT seatsLeft --json
+
+It needs an admin of all groups. Each command has a key of its own, which it prints if it stops
+halfway. --class calls four groups at a time, and goes on after a failure.`,
   rows: `
 Name an object or a state machine with --group BOOK/acme. Values of storage.put are in the table
 replicated_values. In a filter, 42, NULL, x'00ff' and '42' mean what they do in SQL, and ~ means

@@ -92,6 +92,26 @@ const cells = [...columns, "--separator", "--key-blanks", "--quotes", "--repeate
 const privateKeys = ["--with-private", "--skip-private"];
 const exporting = [...store, "--format", "--prefix", ...privateKeys, "--revision", "--partitions"];
 
+function callModes(): readonly Mode[] {
+  const forms = [
+    { name: "with --command", flag: "--command", uses: ["--command", "--frees", "--key", ...notation], maxOperands: 0 },
+    { name: "with --query", flag: "--query", uses: ["--query", ...notation], maxOperands: 0 },
+    { name: "with a method", flag: undefined, uses: ["--key"] },
+  ];
+  return forms.flatMap(({ flag, uses, ...mode }): Mode[] => {
+    const isForm = (given: Given): boolean => flag === undefined || given.options.has(flag);
+    return [
+      {
+        ...mode,
+        name: `${mode.name} and --class`,
+        when: (given) => isForm(given) && given.options.has("--class"),
+        uses: [...deployment, ...uses, "--class", "--after"],
+      },
+      { ...mode, ...(flag !== undefined && { when: isForm }), uses: [...group, ...uses, "--create"] },
+    ];
+  });
+}
+
 const has =
   (...flags: readonly string[]) =>
   ({ options }: Given): boolean =>
@@ -307,6 +327,7 @@ export const modes: Readonly<Record<string, readonly Mode[]>> = {
   "endpoint status": reading({ uses: [...store, table] }),
   top: reading({ uses: [...group, table] }),
   tables: reading({ uses: [...group, table] }),
+  call: callModes(),
   rows: reading({ uses: [...group, table] }),
   "work list": reading(...workModes(["--failing", "--target", "--id", "--details", "--limit", "--after", table])),
   "work retry": workModes(whichWork, [whichWork]),

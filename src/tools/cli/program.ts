@@ -26,6 +26,7 @@ import { addReportCommand } from "./commands/report.ts";
 import { addRevertCommand } from "./commands/revert.ts";
 import { addStatusCommands } from "./commands/status.ts";
 import { addSyncKvCommand } from "./commands/sync-kv.ts";
+import { addCallCommand } from "./commands/call.ts";
 import { addTableCommands } from "./commands/tables.ts";
 import { addWorkCommand } from "./commands/work.ts";
 import { addTokenCommand } from "./commands/token.ts";
@@ -89,6 +90,7 @@ export function createProgram(): Command {
   addLeaseCommand(program);
   addLockCommands(program);
   program.commandsGroup("Objects and state machines:");
+  addCallCommand(program);
   addTableCommands(program);
   addWorkCommand(program);
   addDumpCommand(program);

@@ -56,6 +56,7 @@ const otherCommands = {
     "compaction",
     "restore --abandon",
   ],
+  "calls an object or a state machine, which the store does not have": ["call"],
   "reads tables, which the store does not show": ["tables", "rows", "dump"],
   "is for objects that have pending effects (backups/restore-laws.test.ts)": ["restore --effects"],
   "uses keys of its own": ["bench", "check"],

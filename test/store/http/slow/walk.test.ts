@@ -109,6 +109,7 @@ const samples: Readonly<Record<string, Sample>> = {
   signposts: { need: "token" },
   describeApi: { need: "token" },
   whoAmI: { need: "token" },
+  call: { need: "deployment", body: { method: "read" } },
   listClasses: { need: "deployment" },
   listObjects: { need: "deployment" },
   listTables: { need: "deployment" },
