@@ -21,7 +21,6 @@ export function jsonOfBytes(bytes: Uint8Array): { readonly result: string; reado
   }
 }
 
-/** Releases the streams and references in the result. */
 export function jsonOfResult(value: unknown): { readonly result: unknown; readonly warning: string | null } {
   const conversion = new Conversion();
   try {
@@ -29,8 +28,6 @@ export function jsonOfResult(value: unknown): { readonly result: unknown; readon
   } catch (error) {
     if (!(error instanceof RangeError)) throw error;
     return { result: null, warning: `The call has succeeded, but its result ${error.message}.` };
-  } finally {
-    (value as Partial<Disposable> | null | undefined)?.[Symbol.dispose]?.();
   }
 }
 
@@ -81,8 +78,5 @@ function nearestOf(value: unknown): readonly [json: unknown, note: string] | und
   if (ArrayBuffer.isView(value)) {
     return [new Uint8Array(value.buffer, value.byteOffset, value.byteLength).toBase64(), "is bytes, in base64"];
   }
-  if (value instanceof Headers) return [[...value], "is headers, as pairs"];
-  const stream = value instanceof Response || value instanceof Request ? value.body : value;
-  if (stream instanceof ReadableStream) stream.cancel().catch(() => undefined);
   return [null, "is not plain data, and is left out"];
 }

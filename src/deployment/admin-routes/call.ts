@@ -3,13 +3,23 @@
 import { isIndexGroup } from "../../classes/calls/id-index.ts";
 import { isHashedName, isRehearsalGroup } from "../../classes/calls/object-names.ts";
 import { thrownText } from "../../classes/base/thrown-text.ts";
-import { stubOf } from "../../classes/caller/stub.ts";
-import { noSuchMethod } from "../../classes/codec/call-codec.ts";
+import { writeWithKey } from "../../classes/caller/keyed-call.ts";
+import { valueOf } from "../../classes/caller/results.ts";
+import { finalResult } from "../../classes/calls/collect.ts";
+import { read, withName, withNewId, write } from "../../classes/calls/object-calls.ts";
+import { parcelIn } from "../../classes/codec/attachments.ts";
+import {
+  type Call,
+  type CallResult,
+  decodeResult,
+  isLibraryMethod,
+  noSuchMethod,
+} from "../../classes/codec/call-codec.ts";
 import { readBackupStatus } from "../../classes/transfer/registration.ts";
 import { halfRestoredText } from "../../classes/transfer/table-import.ts";
 import { ApiError, returning, withPeriod } from "../../group/base/errors.ts";
 import type { Target } from "../../group/base/target.ts";
-import { namespaceOf } from "../../group/client/binding-clients.ts";
+import { clientOf } from "../../group/client/binding-clients.ts";
 import { proposalOf, propose, query } from "../../group/client/machine-calls.ts";
 import { readJsonBody } from "../../store/http/body/json-body.ts";
 import { Fields } from "../../store/http/body/json-fields.ts";
@@ -17,10 +27,16 @@ import type { RouteCall } from "../../store/http/group-request.ts";
 import { idempotencyKeyOf } from "../../store/http/headers.ts";
 import { jsonResponse } from "../../store/http/respond.ts";
 import { plainResource } from "../../store/http/routes/resource.ts";
-import { addressBoundGroup, type AnyGroupRequest, anyGroupRequest, requireBoundGroup } from "../lookup/any-group.ts";
+import {
+  addressBoundGroup,
+  type AnyGroupRequest,
+  anyGroupRequest,
+  requireBoundGroup,
+  requireOperator,
+} from "../lookup/any-group.ts";
 import { jsonOfBytes, jsonOfResult } from "./call-result.ts";
 
-export const callRoutes = [plainResource("/call", { POST: { query: ["create"], hasBody: true, handle: call } })];
+export const callRoutes = [plainResource("/call", { POST: { query: ["create"], hasBody: true, handle: answer } })];
 
 /** The fields of a body, by the field that selects its form. */
 const forms = { method: ["args"], command: ["encoding", "frees"], query: ["encoding"] } as const;
@@ -28,10 +44,11 @@ const formNames = Object.keys(forms) as readonly (keyof typeof forms)[];
 /** The members of a stub that are not methods of its class. */
 const ofStub = ["$admin", "connect", "constructor", "fetch", "then"];
 
-async function call(routeCall: RouteCall): Promise<Response> {
+async function answer(routeCall: RouteCall): Promise<Response> {
   const group = await anyGroupRequest(routeCall, addressBoundGroup);
   const { request, parameters, name } = group;
   if (group.kind === "store") {
+    requireOperator(group.target.access);
     throw new ApiError("invalid_group", "A call needs an object or a state machine, such as the group BOOK/acme.");
   }
   const [key, mayCreate] = [idempotencyKeyOf(request.headers), parameters.firmFlag("create")];
@@ -46,7 +63,8 @@ async function call(routeCall: RouteCall): Promise<Response> {
   }
   // The call reports itself whether it may have taken effect.
   const { writes: _, ...target } = group.target;
-  if (form === "method") return jsonResponse(200, await callMethod(group, target, fields, key), undefined);
+  if (form === "method")
+    return jsonResponse(200, await callMethod(name, { ...target, machine: "class" }, fields, key), undefined);
   const bytes = fields.bytes(form, "encoding");
   const result = await (form === "query"
     ? query(target, bytes)
@@ -65,24 +83,38 @@ async function kindOf(group: AnyGroupRequest, mayCreate: boolean): Promise<AnyGr
   throw found;
 }
 
-async function callMethod(group: AnyGroupRequest, target: Target, fields: Fields, key: string | null): Promise<object> {
+async function callMethod(name: string, target: Target, fields: Fields, key: string | null): Promise<object> {
   const [method = "", args = []] = [fields.text("method"), fields.list("args")];
-  if (ofStub.includes(method)) throw failureOf(noSuchMethod(method), method);
-  const [binding, own] = [group.name.slice(0, group.name.indexOf("/")), group.name.slice(group.name.indexOf("/") + 1)];
-  // A stub sends the name behind a hash to an object that lacks it, if it gets the group as a promise.
-  const address = own === target.group ? own : Promise.resolve(target.group);
-  const stub = stubOf(namespaceOf(target), group.c.env, address, { timeoutMs: target.timeoutMs, key }, { name: own });
-  let result: unknown;
-  try {
-    result = await (Reflect.get(stub, method) as (...given: unknown[]) => Promise<unknown>)(...args);
-  } catch (error) {
+  if (ofStub.includes(method) || isLibraryMethod(method)) throw failureOf(noSuchMethod(method), method);
+  const [binding, own] = [name.slice(0, name.indexOf("/")), name.slice(name.indexOf("/") + 1)];
+  const run = async (): Promise<unknown> => valueOf(unpacked(await send(target, { method, args }, key)));
+  const result = await (isHashedName(own) ? run() : withName(target, own, run)).catch((error: unknown) => {
     throw failureOf(error, method);
-  }
+  });
   // Lists know some objects only by their hashes. The method has run, so nothing may fail any more.
-  const status = isHashedName(own)
-    ? await readBackupStatus({ ...target, machine: "class" }, "stale").catch(() => undefined)
-    : undefined;
+  const status = isHashedName(own) ? await readBackupStatus(target, "stale").catch(() => undefined) : undefined;
   return { group: `${binding}/${status?.name ?? own}`, ...jsonOfResult(result) };
+}
+
+/** The steps of a stub for plain arguments. The stub itself would bring the sandbox of classes into each Worker with the API. */
+async function send(target: Target, call: Call, key: string | null): Promise<CallResult> {
+  let first = (await clientOf(target).mayBeRead(target, call.method)) ? await read(target, call, "linearizable") : null;
+  if (first === null || first.kind === "notARead") {
+    const command = withNewId(target, call);
+    first = await (key === null ? write(target, command) : writeWithKey(target, command, key));
+  }
+  return await finalResult(target, first);
+}
+
+/** The streams and references in a result are not collected, so the leader drops them. */
+function unpacked(result: CallResult): CallResult {
+  const parcel = parcelIn(result);
+  if (parcel === undefined) return result;
+  return decodeResult(
+    parcel.bytes,
+    parcel.attachments.map(() => Object.create(null) as object),
+    parcel.rest,
+  );
 }
 
 function failureOf(error: unknown, method: string): ApiError {

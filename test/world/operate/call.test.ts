@@ -71,6 +71,20 @@ test.each([
   }),
 );
 
+test("a wrapped method may wait, and the streams in its result are left out", () => {
+  class Files extends PlainRoom {
+    async open(): Promise<object> {
+      await this.say("opened");
+      return { name: "a", body: new Response("text") };
+    }
+  }
+  return withGig(replicate(Files), async (world) => {
+    expect(await world.raftctl(`${call} open`)).toMatch(/^{"name":"a","body":null}\s.*\s*.*result.body is not plain/);
+    expect(await world.raftctl(`${call} open --key k`)).toBe("exit 1");
+    expect(await world.lines("gig")).toEqual(["first", "opened"]);
+  });
+});
+
 test("a mistyped name creates no object, unless that is asked for", () =>
   withGig(Event, async (world) => {
     for (const name of ["gog", "a:1"]) {
