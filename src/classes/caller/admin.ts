@@ -8,6 +8,7 @@
 import { ApiError } from "../../group/base/errors.ts";
 import { encodeCall } from "../codec/call-codec.ts";
 import { getStream, putStream } from "../../group/backups/export-bucket.ts";
+import { withRestoreMemory } from "../../group/backups/restore-memory.ts";
 import { exportObject, exportStream } from "../transfer/export-stream.ts";
 import type { ExportSource } from "../../group/backups/export-source.ts";
 import { restoreObject, type ObjectRestoreChoice } from "../transfer/restore.ts";
@@ -57,7 +58,7 @@ export function adminOf(using: UsingTarget, usingData: UsingTarget, name?: strin
       const { effects, ...others } = { ...options };
       const [unknown] = Object.keys(others);
       if (unknown !== undefined) throw new ApiError("invalid_parameter", `Unknown option \`${unknown}\`. Use effects.`);
-      await restoreObject(target, source, { effects, name });
+      await withRestoreMemory(() => restoreObject(target, source, { effects, name }));
     });
   return {
     ...commonAdminOf(using, classProbe()),
