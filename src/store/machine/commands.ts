@@ -232,6 +232,7 @@ export class Commands {
     const ttlsMs = ids.map((id) => {
       const lease = this.parts.leases.find(id);
       if (lease === undefined) return null;
+      this.parts.pastRenewals.keep(lease, timeMs);
       this.parts.leases.renew(lease, timeMs, marginMs);
       return lease.ttlMs;
     });

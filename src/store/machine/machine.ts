@@ -162,7 +162,8 @@ export class KeyValueMachine implements HostedMachine {
   /** Creates missing tables. Throws if another version of this code wrote them. */
   constructor(sql: Sql, options: StoreOptions = {}) {
     this.sql = sql;
-    this.parts = openParts(sql, options.index ?? defaultIndexLimits, options.maxReadKeys);
+    const hasSpace = (): boolean => options.isNearlyShort?.() === false;
+    this.parts = openParts(sql, options.index ?? defaultIndexLimits, options.maxReadKeys, hasSpace);
     this.maxAnswerBytes = options.maxAnswerBytes ?? limits.maxAnswerBytes;
     this.graceMs = options.graceMs ?? 0;
     this.drawsLeaseIds = options.drawsLeaseIds ?? true;

@@ -132,7 +132,8 @@ export class Queries {
         return { status: "leaseKeys", found };
       }
       case "pastLeases":
-        return yield* this.pastLeases(query.keys, reading);
+      case "leasesThen":
+        return yield* this.pastLeases(query.keys, reading, query.kind === "leasesThen");
       case "times": {
         if (query.limit === 0) return { status: "times", nowMs, times: [] };
         const refusal = reading.refuse(query.first);
@@ -155,11 +156,11 @@ export class Queries {
     }
   }
 
-  private *pastLeases(keys: readonly KeyAtRevision[], reading: Reading): Steps<Answer> {
+  private *pastLeases(keys: readonly KeyAtRevision[], reading: Reading, isThen: boolean): Steps<Answer> {
     const refusal = keys.map(({ revision }) => reading.refuse(revision)).find((one) => one !== null);
     if (refusal !== undefined) return refused(refusal);
     const { pace } = reading.sourceAt(Math.min(reading.revision, ...keys.map(({ revision }) => revision)));
-    return { status: "pastLeases", leases: yield* leaseSteps(this.parts, keys, pace) };
+    return { status: "pastLeases", leases: yield* leaseSteps(this.parts, keys, pace, isThen) };
   }
 
   /**

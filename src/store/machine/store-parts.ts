@@ -9,6 +9,7 @@ import { type IndexLimits, KeyIndex } from "./mvcc/key-index.ts";
 import { LeaseOwners } from "./lease/lease-owners.ts";
 import { Leases } from "./lease/leases.ts";
 import { PastLeases } from "./lease/past-leases.ts";
+import { PastRenewals } from "./lease/past-renewals.ts";
 import { PendingDeletions } from "./mvcc/pending-deletions.ts";
 import { PresentKeys } from "./txn/present-keys.ts";
 import { type Meta, openStore } from "./schema.ts";
@@ -25,6 +26,7 @@ export interface StoreParts {
   readonly leases: Leases;
   readonly leaseOwners: LeaseOwners;
   readonly pastLeases: PastLeases;
+  readonly pastRenewals: PastRenewals;
   readonly writer: StoreWriter;
   readonly pending: PendingDeletions;
   readonly largeDeletions: LargeDeletions;
@@ -38,7 +40,13 @@ export interface StoreParts {
   readonly maxReadKeys: number;
 }
 
-export function openParts(sql: Sql, limits: IndexLimits, maxReadKeys = defaultReadKeys): StoreParts {
+/** @param hasSpace whether the node may store rows that it can do without */
+export function openParts(
+  sql: Sql,
+  limits: IndexLimits,
+  maxReadKeys = defaultReadKeys,
+  hasSpace = () => false,
+): StoreParts {
   const meta = openStore(sql);
   const rows = new AppendedRows(sql, "kv_revisions", historyColumns);
   const pending = new PendingDeletions(rows, limits.deletedRows);
@@ -61,6 +69,7 @@ export function openParts(sql: Sql, limits: IndexLimits, maxReadKeys = defaultRe
     leases,
     leaseOwners: new LeaseOwners(sql),
     pastLeases,
+    pastRenewals: new PastRenewals(sql, meta, hasSpace),
     writer,
     pending,
     largeDeletions,

@@ -73,6 +73,7 @@ const kinds = [
   "sessions",
   "leaseGrant",
   "renewals",
+  "leasesThen",
 ] as const satisfies readonly Query["kind"][];
 /** The flag for `withUpdates`, in the byte of the kind. */
 const hasUpdates = 128;
@@ -130,6 +131,7 @@ export function encodeQuery(query: Query): Uint8Array<ArrayBuffer> {
       writeInteger(writeSpan(writer, query), query.createRevision);
       break;
     case "pastLeases":
+    case "leasesThen":
       writer.list(query.keys, (to, { key, revision }) => to.bytes(key).u53(revision));
       break;
     case "times":
@@ -195,7 +197,8 @@ function readKind(reader: ByteReader, kind: Query["kind"]): Query {
     }
     case "rank":
       return { kind, ...readSpan(reader), createRevision: readInteger(reader) };
-    case "pastLeases": {
+    case "pastLeases":
+    case "leasesThen": {
       const keys = reader.list((from) => ({ key: readKey(from), revision: from.u53() }));
       validate(keys.length <= maxPageItems && keys.every(({ revision }) => revision >= 1), "keys at revisions");
       return { kind, keys };

@@ -125,8 +125,8 @@ export type Query = (
   | { readonly kind: "lease"; readonly id: LeaseId; readonly withKeys: boolean }
   /** Finds out whether a lease has keys in one of several ranges. */
   | { readonly kind: "leaseKeys"; readonly id: LeaseId; readonly ranges: readonly KeyBounds[] }
-  /** Reads the leases that up to `maxPageItems` keys had. */
-  | { readonly kind: "pastLeases"; readonly keys: readonly KeyAtRevision[] }
+  /** Reads the leases that up to `maxPageItems` keys had. `leasesThen` leaves out the renewals after each revision. */
+  | { readonly kind: "pastLeases" | "leasesThen"; readonly keys: readonly KeyAtRevision[] }
   /** Reads the times of up to `maxPageItems` revisions from `first` on. */
   | { readonly kind: "times"; readonly first: number; readonly limit: number }
   /** Finds the author that has granted a lease. */

@@ -10,7 +10,7 @@ import { maxPageItems } from "../model/limits.ts";
 import { type Item, noLease } from "../model/model.ts";
 import type { KeyAtRevision, LeaseTerms } from "../model/query-model.ts";
 import { splitByCount } from "../../support/split.ts";
-import { hasCode } from "../../group/base/errors.ts";
+import { hasCode, ignoring } from "../../group/base/errors.ts";
 import { type Ask, foundIn } from "./answers.ts";
 import { readPresentTerms } from "./present-leases.ts";
 import type { StoreClient } from "./store.ts";
@@ -45,11 +45,19 @@ export async function readTimeMs(ask: Ask, revision: number): Promise<number> {
  * before 0.3.0.
  *
  * @param revision at which the items were read. Missing: each at its own
+ * @param isThen whether to leave out the renewals after that revision
  */
-export async function readLeases(ask: Ask, items: readonly Item[], revision?: number): Promise<(LeaseTerms | null)[]> {
+export async function readLeases(
+  ask: Ask,
+  items: readonly Item[],
+  revision?: number,
+  isThen = false,
+): Promise<(LeaseTerms | null)[]> {
   const leased = items.filter(({ lease }) => lease !== noLease);
   const keys = leased.map(({ key, modRevision }) => ({ key, revision: revision ?? modRevision }));
-  const past = await readPastLeases(ask, keys);
+  // A node of 0.10.0 refuses that query.
+  const then = isThen ? await readPastLeases(ask, keys, "leasesThen").catch(ignoring("unavailable")) : undefined;
+  const past = then ?? (await readPastLeases(ask, keys));
   const open = new Set(leased.flatMap(({ lease }, at) => ((past[at] ?? null) === null ? [lease] : [])));
   const nowMs = open.size === 0 ? 0 : await readTimeMs(ask, 0);
   const present = await readPresentTerms(ask, [...open], nowMs);
@@ -58,10 +66,14 @@ export async function readLeases(ask: Ask, items: readonly Item[], revision?: nu
 }
 
 /** The leases that the store has kept for keys at revisions, in their order. */
-export async function readPastLeases(ask: Ask, all: readonly KeyAtRevision[]): Promise<(LeaseTerms | null)[]> {
+export async function readPastLeases(
+  ask: Ask,
+  all: readonly KeyAtRevision[],
+  kind: "pastLeases" | "leasesThen" = "pastLeases",
+): Promise<(LeaseTerms | null)[]> {
   const found: (LeaseTerms | null)[] = [];
   for (const keys of splitByCount(all, queryKeys)) {
-    const page = foundIn("pastLeases", await ask({ kind: "pastLeases", keys }));
+    const page = foundIn("pastLeases", await ask({ kind, keys }));
     found.push(...page.leases);
   }
   return found;

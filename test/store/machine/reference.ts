@@ -227,6 +227,7 @@ export class ReferenceStore {
           return { status: "usage", revision, ...usageOf(this.state.items, query.prefixes) };
         case "status":
         case "pastLeases":
+        case "leasesThen":
         case "renewals":
         case "times":
         case "hash":

@@ -56,6 +56,8 @@ export class RevisionReader {
   private readonly cluster: ClusterClient;
   private readonly target: Target;
   private readonly isPresent: boolean;
+  /** Whether lifetimes are measured at the commit of the revision. */
+  private readonly isAtCommit: boolean;
   private atMs: number | undefined;
 
   private constructor(cluster: ClusterClient, target: Target, { revision, atMs }: ExportRequest, first: Found<"list">) {
@@ -64,6 +66,7 @@ export class RevisionReader {
     this.revision = revision === 0 ? first.revision : revision;
     this.position = first.position;
     this.isPresent = this.revision === first.revision;
+    this.isAtCommit = !this.isPresent && atMs === undefined;
     this.atMs = atMs;
   }
 
@@ -78,7 +81,7 @@ export class RevisionReader {
   async *pages(prefix: Uint8Array, from: Uint8Array | null = null): AsyncGenerator<Page, void> {
     for (let after = from, isFirst = true; isFirst || after !== null; isFirst = false) {
       const { items, next }: Found<"list"> = foundIn("list", await this.ask(pageOf(prefix, this.revision, after)));
-      const leases = await readLeases(this.ask, items, this.revision);
+      const leases = await readLeases(this.ask, items, this.revision, this.isAtCommit);
       if (leases.some(Boolean)) this.atMs ??= await readTimeMs(this.ask, this.isPresent ? 0 : this.revision);
       const atMs = this.atMs ?? 0;
       yield {

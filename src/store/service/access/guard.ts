@@ -179,6 +179,7 @@ export async function permitQuery(access: Access, bytes: Uint8Array, lookup: Lea
       for (const { txn } of query.reads) permitReads(access, txn);
       return;
     case "pastLeases":
+    case "leasesThen":
       for (const { key } of query.keys) permitRead(access, oneKey(key));
       return;
     case "history":
