@@ -45,8 +45,9 @@ class Conversion {
 
   of(given: unknown): unknown {
     const [value, note] = nearestOf(given) ?? [given];
-    if (note !== undefined && (this.changed += 1) <= maxNamed)
+    if (note !== undefined && (this.changed += 1) <= maxNamed) {
       this.notes.push(`${pathText(["result", ...this.path])} ${note}`);
+    }
     this.length += itemLength + String(this.path.at(-1) ?? "").length + (typeof value === "string" ? value.length : 0);
     if (this.length > maxJsonLength) throw new RangeError(`has more than ${maxJsonLength} characters of JSON`);
     if (typeof value !== "object" || value === null) return value;

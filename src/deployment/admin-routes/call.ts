@@ -63,8 +63,9 @@ async function answer(routeCall: RouteCall): Promise<Response> {
   }
   // The call reports itself whether it may have taken effect.
   const { writes: _, ...target } = group.target;
-  if (form === "method")
+  if (form === "method") {
     return jsonResponse(200, await callMethod(name, { ...target, machine: "class" }, fields, key), undefined);
+  }
   const bytes = fields.bytes(form, "encoding");
   const result = await (form === "query"
     ? query(target, bytes)

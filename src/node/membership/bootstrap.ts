@@ -129,7 +129,8 @@ export function found(
   const configuration = simpleConfiguration(founding.voters, founding.learners);
   const [index, term] = [startIndexOf(founding), 1];
   storage.create(newIdentity(name, foundedGroupId(name.group, epoch, founding)), configuration);
-  const marks = awaitsImport === true ? { awaitsImport } : awaitsKeys === true && { closed: 1, awaitsPrefix: 1 };
+  const closed = awaitsKeys === true ? { closed: 1, awaitsPrefix: 1 } : undefined;
+  const marks = awaitsImport === true ? { awaitsImport } : closed;
   const attributes = marks && { [wholeGroup]: groupAttributesWith(configuration, undefined, marks) };
   storage.restore({ index, term, timeMs: 0, configuration: { ...configuration, ...(attributes && { attributes }) } });
   storage.saveHardState({ term, vote: null });

@@ -62,8 +62,8 @@ class Worker {
     const { timeline } = this.world;
     return new Promise((resolve) =>
       timeline.after(0, this.actor, () => {
-        const done = timeline.request.run(new Invocation(), work, this.env);
-        void Promise.allSettled([done]).then(() => timeline.after(0, timeline.self, () => resolve(done)));
+        const result = timeline.request.run(new Invocation(), work, this.env);
+        void Promise.allSettled([result]).then(() => timeline.after(0, timeline.self, () => resolve(result)));
       }),
     );
   }
@@ -96,7 +96,7 @@ interface Kind {
 class Accounts extends Rooms {
   override envOf(from: string): Env {
     const env = super.envOf(from);
-    return from.includes("/") ? { ...env, RAFT_NODE: bindingOf(env) as never } : env;
+    return from.includes("/") ? { ...env, RAFT_NODE: bindingOf(env) } : env;
   }
 }
 
@@ -137,12 +137,15 @@ const lost = { kind: "lost", noticedAfterMs: 50 } as const;
 /** Returns the rule for the calls of the Worker that restores. */
 function drawFault(random: Random, world: World): Rule {
   const missed = ids.filter(() => random.chance(0.5));
-  const crash = (name: string): null => (random.chance(0.05) && world.objects.get(name)?.crash(), null);
+  const crash: Rule = ({ to }) => {
+    if (random.chance(0.05)) world.objects.get(to)?.crash();
+    return null;
+  };
   return random.pick<Rule>([
     () => null,
     ({ what, to }) => (what === "/found-group" && missed.some((id) => to === `a/${id}`) ? lost : null),
     () => (random.chance(0.05) ? lost : null),
-    ({ to }) => crash(to),
+    crash,
   ]);
 }
 
@@ -201,6 +204,7 @@ test.each(Object.entries(kinds))(
   "the restore of a missing %s loses no payment, wherever its Worker ends",
   async (name, kind) => {
     const calls = await restoreAmongCallers(kind, 1, Infinity);
+    expect(calls).toBeGreaterThan(10);
     const [random, count] = [new Random(1, name), isLong ? 2 * calls : 4];
     for (let at = 0; at < count; at += 1) {
       // The last stories let a restore with faults reach its end.

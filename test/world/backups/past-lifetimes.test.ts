@@ -26,8 +26,9 @@ test.each(isLong ? [1, 2, 3, 4, 5, 6] : [1])("later renewals do not change the T
     const seen = new Map<number, Record<string, number>>();
     for (let step = 0; step < 12; step += 1) {
       await world.sleep(random.pick([3000, minute, 5 * minute]));
-      for (const id of leases.filter(() => random.chance(0.5)))
+      for (const id of leases.filter(() => random.chance(0.5))) {
         await world.ask("weur", "POST", `leases/${id}/keepalive`);
+      }
       await world.sleep(random.pick([0, minute]));
       const put = await world.ask("weur", "PUT", `kv/k${random.below(4)}?lease=${random.pick(leases)}`, { body: "1" });
       seen.set((put.json as { revision: number }).revision, await lifetimesAt(world, ""));

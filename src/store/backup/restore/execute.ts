@@ -50,8 +50,9 @@ export async function executeRestore(
 ): Promise<{ readonly restore: Restore; readonly report: Promise<object> }> {
   const { store, archive, choices, name } = plan;
   const isEmpty = plan.before !== null && isUnused(plan.before);
-  if (!choices.dryRun && isEmpty)
+  if (!choices.dryRun && isEmpty) {
     await keepClosed(store, choices.only.length + choices.prefix.length === 0, plan.isNew);
+  }
   // Each restore gets idempotency keys of its own. If two restores shared them, the store would refuse the writes of
   // the second. With the option `exact`, that restore would by then have deleted the keys that its backup does not
   // have.

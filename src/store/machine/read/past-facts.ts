@@ -40,8 +40,9 @@ function leaseOf(
   if (newest === undefined) return null;
   if (newest.modRevision <= revision) return exists(newest) ? [newest.lease, pastLeases.of(newest, false)] : null;
   const { unwritten } = newest;
-  if (unwritten !== undefined && unwritten.modRevision <= revision)
+  if (unwritten !== undefined && unwritten.modRevision <= revision) {
     return [unwritten.lease, pastLeases.ofUnwritten(unwritten)];
+  }
   const state = history.statesAt([newest.position], revision).get(newest.position);
   if (!exists(state) || state.lease === noLease) return null;
   const [kept, ttlMs] = [pastLeases.of(state, true), windowMsOf(key)];

@@ -565,8 +565,9 @@ function restoreFromBucket(id: string, flags: RestoreFlags, { connection, output
   return restore().catch(async (error: unknown) => {
     if (!(error instanceof RaftError) || error.code !== "group_deleted" || error.ambiguous) throw error;
     // A continued restore has begun in the group that is now deleted.
-    if (former !== true || flags.dryRun === true || flags.continue !== undefined)
+    if (former !== true || flags.dryRun === true || flags.continue !== undefined) {
       throw explainDeletion(error, into, connection.group);
+    }
     if ((await connection.administer((admin) => admin.listBackups({ former }))).backups.length === 0) {
       throw new CliError(`The bucket has no backup of a deleted group ${connection.group}.`, exitCode.unmet);
     }
