@@ -156,7 +156,7 @@ export const outlines: readonly Outline[] = [
         sections: {
           "Backups, exports and imports":
             "listBackups createBackup restore abandonRestores acceptEmpty exportKeys importKeys",
-          "Replicated objects": "listClasses listObjects getObject backUpObject restoreObject",
+          "Replicated objects": "listClasses listObjects getObject backUpObject restoreObject acceptEmptyObjects",
           Calls: "callGroup",
           "Tables and dumps": "listTables listRows dump dumpBackup",
         },

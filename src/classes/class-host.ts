@@ -39,11 +39,14 @@ import { thrownText } from "./base/thrown-text.ts";
 import { inSection } from "./sandbox/sections.ts";
 import { liveClients } from "./sockets/live-host.ts";
 import { DataSize } from "./tables/data-size.ts";
-import { identityIn, idWithText, missingName, nameIn, storedName } from "./calls/ids.ts";
+import { giveJurisdiction, identityIn, idWithText, missingName, nameIn, storedName } from "./calls/ids.ts";
 import { isRehearsalGroup, plainGroupOf } from "./calls/object-names.ts";
 import { indexedId } from "./caller/indexed-ids.ts";
 import { ownContext } from "./wrapped/own-context.ts";
-import { answerVisit, formerObjectOf, requireNamed, visitUrl } from "./transfer/former-object.ts";
+import { answerVisit, requireNamed, visitUrl } from "./transfer/former-object.ts";
+import { elsewhereOf } from "./caller/elsewhere.ts";
+import { answerSources, sourcesUrl } from "./caller/move-source.ts";
+import { inOwnJurisdiction, displacement } from "../node/base/own-binding.ts";
 import { registrarOf } from "./transfer/registration.ts";
 
 /**
@@ -114,14 +117,18 @@ export class ClassHost<Started extends Engine = Engine> {
     chooseEngine: (env: Env) => EngineKind<Started>,
   ) {
     endLostRun();
-    requireNamed(ctx);
+    requireNamed(ctx, env);
     this.definition = definition;
     const realEnv = Object.fromEntries(Object.entries(env).map(([name, one]) => [name, real(one)]));
-    this.env = nodeEnvironment(ctx.id, realEnv);
+    const given = nodeEnvironment(ctx.id, realEnv);
+    this.env = inOwnJurisdiction(ctx.id, given);
+    // Callers no longer reach an object in another jurisdiction, so its alarms and effects would run beside its successor's.
+    const isDisplaced = displacement(ctx.id, given) !== null;
     const nodeId = ctx.id.name?.split("/")[1] ?? "";
     this.bindings = new EffectBindings(realEnv, this.env.RAFT_NODE, nodeId, (call) => this.node.budget.run("", call));
     // A test can change this variable without a restart. Callers read it at each call, and the node must agree with them.
-    Object.defineProperty(this.env, "RAFT_MAINTENANCE", { get: () => (env as Env).RAFT_MAINTENANCE });
+    const maintenance = (): unknown => (isDisplaced ? "all" : (env as Env).RAFT_MAINTENANCE);
+    for (const one of new Set([given, this.env])) Object.defineProperty(one, "RAFT_MAINTENANCE", { get: maintenance });
     this.group = ctx.id.name?.split("/")[0] ?? "";
     this.sql = this.createSql();
     const storage = classStorage(this.sql, () => this.access.storage(), this.committed);
@@ -157,7 +164,7 @@ export class ClassHost<Started extends Engine = Engine> {
     this.adaptContext(ctx);
     holdWaysOut(env, ctx.exports);
     holdBackExports(ctx.exports);
-    this.node = new ClassObject(ctx, this.env, this.own, (sql) => {
+    this.node = new ClassObject(ctx, given, this.own, (sql) => {
       this.machine = new ClassMachine(sql, object);
       // Dropping an instance closes its sockets. The first machine after a start must not do that, because it finds the
       // rows that the last instance has left. So the callback is set only once that machine is constructed.
@@ -180,6 +187,7 @@ export class ClassHost<Started extends Engine = Engine> {
 
   /** A visit reaches this object under the name of a plain object, and must start no node on its data. */
   fetchOfNode(request: Request): Promise<Response> {
+    if (request.url === sourcesUrl) return answerSources(request, this.own.storage);
     return request.url === visitUrl ? answerVisit(this.own.storage) : this.node.fetch(request);
   }
 
@@ -217,7 +225,7 @@ export class ClassHost<Started extends Engine = Engine> {
     const { instances, node } = this;
     for (let tries = 0; tries < maxStarts; tries += 1) {
       this.checkBatch();
-      const hasTables = this.machine?.isBehind === false;
+      const hasTables = this.machine?.isBehind === false && !this.machine.firstUse.isUnchecked;
       if (instances.writer === null && hasTables) await this.machine?.reads.construct();
       const instance = instances.writer ?? (node.isLeader && tries === 0 ? null : instances.forReads);
       if (instance !== null && (hasTables || tries > 0)) return instance;
@@ -319,7 +327,8 @@ export class ClassHost<Started extends Engine = Engine> {
       this.access.scope?.refused(error);
       throw error;
     };
-    return Object.defineProperty(this.env.RAFT_NODE.idFromName(`${this.group}/n1`), "name", { get, enumerable: true });
+    const id = giveJurisdiction(this.env.RAFT_NODE.idFromName(`${this.group}/n1`), this.env);
+    return Object.defineProperty(id, "name", { get, enumerable: true });
   }
 
   private storedName(): string | null {
@@ -411,7 +420,7 @@ export class ClassHost<Started extends Engine = Engine> {
       instances: this.instances,
       leads,
       storedBytes: () => storage.sql.databaseSize,
-      former: formerObjectOf(this.group, node.namespace),
+      elsewhere: elsewhereOf({ env, group: this.group, budget }, () => node.startsEmpty),
       registrar: registrarOf(env, this.group, node),
       methodOf: (name) => code.methodOf(name),
       migration: (from) => code.migration(from),

@@ -19,6 +19,7 @@ import { Mover } from "./movable/mover.ts";
 import { type PlainClass, Wrapped } from "./replicate.ts";
 import { Replicated } from "./replicated.ts";
 import { holdWaysOut } from "./sandbox/ways-out.ts";
+import { answerVisit, visitUrl } from "./transfer/former-object.ts";
 import { guardStorage } from "./transfer/moved-object.ts";
 
 export interface MovableOptions {
@@ -62,6 +63,7 @@ class Movable extends DurableObject<object> {
   }
 
   override fetch(request: Request): Promise<Response> {
+    if (request.url === visitUrl) return answerVisit(this.ctx.storage);
     // The caller takes this object for a node, so the class must not see the request.
     if (request.url.startsWith(`${internalOrigin}/`) && this.ctx.id.name?.includes("/") === true) {
       throw new TypeError(`replicas() got the binding of a movable class. ${swappedAdvice}`);

@@ -16,7 +16,7 @@ import type { ClassDefinition } from "./instance/class-code.ts";
 import { isCallable } from "./instance/class-members.ts";
 import { Replicated } from "./replicated.ts";
 import { collectHeader, meetMethod } from "./codec/claim.ts";
-import { serveVisitsOnly } from "./transfer/former-object.ts";
+import { requireNoNamelessNode, serveVisitsOnly } from "./transfer/former-object.ts";
 import { OpenCalls } from "./wrapped/open-calls.ts";
 import { Returned } from "./wrapped/references.ts";
 import { waitingEngine } from "./wrapped/waiting-engine.ts";
@@ -34,6 +34,7 @@ export abstract class Wrapped<Plain = unknown> extends DurableObject<unknown> {
   constructor(ctx: DurableObjectState, env: unknown, Class: PlainClass<Plain & object>) {
     super(ctx, env);
     if (ctx.id.name?.includes("/") !== true) {
+      requireNoNamelessNode(ctx);
       // An old runtime drops the name of every id, and logs this error for each call of a node.
       const hint = ctx.id.name === undefined ? ` If you do, the runtime is too old. ${newerRuntimeAdvice}` : "";
       const refusal = new TypeError(

@@ -1,5 +1,6 @@
 /** The operations on a group as a whole that need no knowledge of its state machine. */
 
+import { acceptAsEmpty } from "./administration/acceptance.ts";
 import { ApiError } from "./base/errors.ts";
 import { placeGroup, refuseMoves } from "./administration/placement.ts";
 import { createUnlisted, eraseUnlisted } from "./administration/unlisted.ts";
@@ -11,6 +12,7 @@ import type { MemberSpecification, NodeStatus } from "../node/protocol/calls.ts"
 import { recoveryConfirmation } from "../node/protocol/membership.ts";
 import { clientOf, namespaceOf } from "./client/binding-clients.ts";
 import { Registry } from "./backups/registry.ts";
+import { workerEnv } from "../support/platform/worker-runtime.ts";
 import { isLocked } from "../support/platform/bucket-calls.ts";
 
 /** A node as `RAFT_MEMBERS` lists it. Its role is `voter` by default. */
@@ -50,6 +52,8 @@ export interface CommonAdmin {
   delete(): Promise<void>;
   /** Lets a deleted object begin again without any data. Does nothing to one that exists. */
   create(): Promise<void>;
+  /** Ends the error `awaits_restore` of an object whose data is elsewhere, and lets it start empty. It erases nothing. */
+  acceptEmpty(): Promise<void>;
   /** Adds the node `by`, which needs a new id, and removes the node `id` once the new node has all data. */
   replaceNode(id: string, by: ObjectNode): Promise<void>;
   /** Adds and removes nodes until the object has exactly the given nodes. */
@@ -73,6 +77,7 @@ export function commonAdminOf(using: UsingTarget, probe?: Uint8Array): CommonAdm
     status: () => using(status),
     delete: () => using((target) => deleteUnlisted(target, target.env.RAFT_BACKUPS)),
     create: async () => void (await using((target) => createUnlisted(clientOf(target), target))),
+    acceptEmpty: () => using(acceptAsEmpty),
     replaceNode: (id, by) => using((target) => replaceNode(target, id, by)),
     setNodes: (nodes) => using((target) => setNodes(target, nodes)),
     recover: (node, options) =>
@@ -97,7 +102,9 @@ export function commonAdminOf(using: UsingTarget, probe?: Uint8Array): CommonAdm
  */
 export async function deleteUnlisted(target: Target, bucket: R2Bucket | undefined): Promise<void> {
   await eraseUnlisted(clientOf(target), target);
-  if (bucket === undefined) return;
+  // A group from before `RAFT_JURISDICTION` shares its entry with the one inside, whose backups must not expire.
+  const isOutside = target.env.RAFT_JURISDICTION === undefined && "RAFT_JURISDICTION" in workerEnv;
+  if (bucket === undefined || isOutside) return;
   const [registry, timeMs] = [Registry.of(bucket, namespaceOf(target)), Date.now()];
   try {
     const known = await registry.entry(target.group);

@@ -11,6 +11,9 @@ import { transferPath } from "../node/protocol/machine-exports.ts";
 import { awaitsImport } from "../node/protocol/membership.ts";
 import { earlyMessage } from "../node/protocol/stream.ts";
 import { BucketRegistrar } from "../node/registry/registrar.ts";
+import { ObjectSources } from "../node/start/object-sources.ts";
+import { StartCheck } from "../node/start/start-check.ts";
+import { StartGate } from "../node/start/start-gate.ts";
 import type { Identity, NodeName } from "../node/storage/storage.ts";
 import type { Sql } from "../support/sql/sql.ts";
 import { ExportCalls } from "./calls/export-calls.ts";
@@ -19,7 +22,7 @@ import { RescueCalls } from "./calls/rescue-calls.ts";
 import { Undoing, type UndoingHost } from "./failures/undoing.ts";
 import { MachineGuard } from "./guard/machine-guard.ts";
 import { rewriteStoredTriggers } from "./guard/rollbacks.ts";
-import { BackupNotices } from "./snapshot/backup-notices.ts";
+import { BackupNotices, hasCommandAfter } from "./snapshot/backup-notices.ts";
 import { MachineSnapshots } from "./snapshot/machine-snapshots.ts";
 
 export class MachineApplication implements Application {
@@ -35,6 +38,7 @@ export class MachineApplication implements Application {
   private notices: BackupNotices | undefined;
   private memberReturn: MemberReturn | undefined;
   private undoing: Undoing | undefined;
+  private startGate: StartGate | null = null;
   /** The kinds of slips that this instance has logged. */
   private readonly logged = new Set<"write" | "message">();
 
@@ -54,6 +58,14 @@ export class MachineApplication implements Application {
 
   isRegistered(): boolean {
     return true;
+  }
+
+  hasData({ driver }: Node): boolean {
+    return hasCommandAfter(driver.raft, 0);
+  }
+
+  gate(): StartGate | null {
+    return this.startGate;
   }
 
   open(sql: Sql): OpenState {
@@ -78,6 +90,7 @@ export class MachineApplication implements Application {
       createMachine,
       failuresOf: (identity) => (this.undoing = new Undoing(this.undoingHost(identity, renew))),
       partsOf: (built) => {
+        this.startGate = this.gateOf(built);
         const notices = (this.notices = this.noticesOf(built));
         const memberReturn = (this.memberReturn = new MemberReturn(
           built,
@@ -120,6 +133,18 @@ export class MachineApplication implements Application {
       return sql.exec(text, ...bindings);
     };
     return new MachineSnapshots({ exec }, (work) => ctx.storage.transactionSync(work), abort);
+  }
+
+  private gateOf({ identity: { group }, node }: BuiltNode): StartGate | null {
+    const { placedEnv: env, budget } = this.host;
+    if (env.RAFT_BACKUPS === undefined && env.RAFT_JURISDICTION === undefined) return null;
+    let isWritten = false;
+    return new StartGate({
+      check: new StartCheck(new ObjectSources({ env, group, budget })),
+      hasOtherSources: true,
+      marks: () => node().membership.settings.marks,
+      isWritten: () => (isWritten ||= this.hasData(node())),
+    });
   }
 
   private noticesOf({ identity, node, isMember, nowMs, arm }: BuiltNode): BackupNotices | undefined {

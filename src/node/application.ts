@@ -6,6 +6,7 @@ import type { HostedMachine } from "./contract/internal.ts";
 import type { Node, NodeEnvironment } from "./node.ts";
 import type { GroupKind } from "./protocol/calls.ts";
 import type { SnapshotStore } from "./snapshot/snapshot-store.ts";
+import type { StartGate } from "./start/start-gate.ts";
 import type { Identity, NodeName } from "./storage/storage.ts";
 import type { Failures } from "./turn/failures.ts";
 
@@ -16,6 +17,10 @@ export interface Application {
   /** Whether the registry of the class lists this group. */
   isRegistered(group: string): boolean;
   open(sql: Sql): OpenState;
+  /** Whether the group of this node was ever used. A group of the same name in a jurisdiction asks that. */
+  hasData(node: Node): boolean;
+  /** Holds back the calls to a group that may have its data elsewhere. */
+  gate?(): StartGate | null;
   /** Returns undefined if the alarm is the node's. */
   takeAlarm?(): Promise<void> | undefined;
   /** Serves a step of a restore that needs no running node. */

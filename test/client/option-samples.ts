@@ -200,6 +200,7 @@ const ofAdmin: Table<RaftAdmin> = {
   callGroup: [[{ method: "read" }], { ...call, idempotencyKey: "k", create: true }],
   listObjects: [["ROOM"], { ...call, prefix: "a", after: "a", limit: 1 }],
   getObject: [["ROOM", "a"], call],
+  acceptEmptyObjects: [["ROOM", "a"], call],
   backUpObject: [["ROOM", "a"], call],
   restoreObject: [["ROOM", "a"], { ...call, backup: "b", time, effects: "send" }],
   listWork: [[], { ...call, failing: true, target: "alarm", id: "1", details: true, after: "a", limit: 1 }],

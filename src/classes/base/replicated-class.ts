@@ -145,6 +145,20 @@ export interface BackupStatus {
   readonly bytes: number;
 }
 
+/** The other places that may have the data of an object. */
+export interface Elsewhere {
+  /** Null if the name of the group is a hash. */
+  readonly name: string | null;
+  /** Whether the object may start without `requireStart`. */
+  mayStart(): boolean;
+  /** Rejects if the bucket or another jurisdiction has the object, or does not respond. */
+  requireStart(): Promise<void>;
+  /** Rejects if the plain object of this name has data, or does not respond. Missing if none can exist. */
+  readonly requireNoPlainData?: (name: string) => Promise<void>;
+  /** Asks the object of a `movable` class to move here. Missing if no class moves here. */
+  readonly moveIn?: (name: string) => void;
+}
+
 /** The calls of an object to the bucket of the backups. Each returns false if it fails. `wasSaved`: a backup has begun before. */
 export interface Registrar {
   /** Notifies the bucket of a change, and then proposes the confirmation. */
@@ -171,15 +185,7 @@ export interface ReplicatedClass extends Transactions {
   storedBytes(): number;
   /** Registers the object for backups. Missing without a bucket. */
   readonly registrar?: Registrar | undefined;
-  /** The plain object that had this object's name. Missing if none can exist. */
-  readonly former?:
-    | {
-        /** Null if the name of the group is a hash. */
-        readonly name: string | null;
-        /** Rejects if it has data, or does not respond. */
-        requireEmpty(name: string): Promise<void>;
-      }
-    | undefined;
+  readonly elsewhere?: Elsewhere;
   /** The code that brings the tables from this version to the next one, and creates them from 0. */
   migration(from: number): Code;
   /** The instances of the class. They outlast the machine, which a snapshot replaces. */

@@ -5,14 +5,16 @@
  * library's functions for groups.
  */
 
-import { ApiError } from "../../group/base/errors.ts";
+import { ApiError, ignoring } from "../../group/base/errors.ts";
 import { encodeCall } from "../codec/call-codec.ts";
 import { getStream, putStream } from "../../group/backups/export-bucket.ts";
 import { withRestoreMemory } from "../../group/backups/restore-memory.ts";
 import { exportObject, exportStream } from "../transfer/export-stream.ts";
 import type { ExportSource } from "../../group/backups/export-source.ts";
 import { restoreObject, type ObjectRestoreChoice } from "../transfer/restore.ts";
-import { bucketOf } from "../transfer/registration.ts";
+import type { Target } from "../../group/base/target.ts";
+import { sendResidence } from "../transfer/page-calls.ts";
+import { bucketOf, readBackupStatus } from "../transfer/registration.ts";
 import { type CommonAdmin, commonAdminOf, deleteUnlisted, type UsingTarget } from "../../group/admin.ts";
 import type { WorkListOptions, WorkPage, WorkSelection } from "../../node/protocol/work.ts";
 import { listWork, steerWork } from "../effects/work-calls.ts";
@@ -51,8 +53,11 @@ export interface ObjectAdmin extends CommonAdmin {
   cancelWork(selection: WorkSelection): Promise<{ readonly count: number }>;
 }
 
-/** @param usingData like `using`, but first moves an object whose data is still in its plain class, or refuses */
-export function adminOf(using: UsingTarget, usingData: UsingTarget, name?: string): ObjectAdmin {
+/**
+ * @param usingData like `using`, but first moves an object whose data is still in its plain class, or refuses
+ * @param isMoving whether a plain class may have the data
+ */
+export function adminOf(using: UsingTarget, usingData: UsingTarget, name?: string, isMoving = false): ObjectAdmin {
   const restore = (source: ExportSource, options?: ObjectRestoreChoice): Promise<void> =>
     usingData(async (target) => {
       const { effects, ...others } = { ...options };
@@ -60,18 +65,34 @@ export function adminOf(using: UsingTarget, usingData: UsingTarget, name?: strin
       if (unknown !== undefined) throw new ApiError("invalid_parameter", `Unknown option \`${unknown}\`. Use effects.`);
       await withRestoreMemory(() => restoreObject(target, source, { effects, name }));
     });
+  const usingStarted: UsingTarget = (work) => usingData((target) => requireStart(target).then(() => work(target)));
+  const erase = (target: Target): Promise<void> => deleteUnlisted(target, bucketOf(target.env));
   return {
     ...commonAdminOf(using, classProbe()),
-    export: () => usingData(exportObject),
-    exportStream: () => usingData((target) => exportStream(target)),
-    exportTo: (bucket, key) => usingData((target) => putStream(bucket, key, () => exportStream(target))),
+    export: () => usingStarted(exportObject),
+    exportStream: () => usingStarted((target) => exportStream(target)),
+    exportTo: (bucket, key) => usingStarted((target) => putStream(bucket, key, () => exportStream(target))),
     restore,
     restoreFrom: (bucket, key, options) => restore(() => getStream(bucket, key), options),
     listWork: (options) => usingData((target) => listWork(target, options)),
     retryWork: (selection) => usingData((target) => steerWork(target, "retry", selection)),
     cancelWork: (selection) => usingData((target) => steerWork(target, "cancel", selection)),
-    delete: () => using((target) => deleteUnlisted(target, bucketOf(target.env))),
+    // The plain object would go on serving. But an object that has its data is deleted without a leader too.
+    delete: async () => await (isMoving && !(await using(hasData)) ? usingData : using)(erase),
   };
+}
+
+/** Throws `awaits_restore` for an object whose export would be empty, because its data is elsewhere. */
+async function requireStart(target: Target): Promise<void> {
+  const { RAFT_BACKUPS: bucket, RAFT_JURISDICTION: jurisdiction } = target.env;
+  if ((bucket ?? jurisdiction) === undefined || (await readBackupStatus(target)).state !== "absent") return;
+  await sendResidence(target, { to: 0 });
+}
+
+/** A deletion that has begun counts too, because it must be completed. */
+async function hasData(target: Target): Promise<boolean> {
+  const status = await readBackupStatus(target, "stale").catch(ignoring("group_deleted"));
+  return status === undefined || status.state === "present";
 }
 
 /** A read that any class answers, with which a recovery tests whether the group is alive. */

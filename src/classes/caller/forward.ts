@@ -12,7 +12,7 @@ import type { Target } from "../../group/base/target.ts";
 import { objectName } from "../../node/protocol/calls.ts";
 import { decodeResult, encodeCall } from "../codec/call-codec.ts";
 import { whileResponding } from "../calls/object-calls.ts";
-import { clientOf, namespaceOf } from "../../group/client/binding-clients.ts";
+import { clientOf, namespaceOf, nodesOfTarget } from "../../group/client/binding-clients.ts";
 import { unlessBroken } from "./start-failure.ts";
 
 /**
@@ -58,7 +58,7 @@ export async function forward(
     const forwarded = new Request(request);
     forwarded.headers.set(forwardedHeader, "1");
     try {
-      const stub = target.env.RAFT_NODE.getByName(objectName(target.group, node));
+      const stub = nodesOfTarget(target).getByName(objectName(target.group, node));
       onSent();
       return await (isLeft ? inTime(stub, forwarded) : whileResponding(target, node, stub.fetch(forwarded)));
     } catch (error) {

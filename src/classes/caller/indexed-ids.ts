@@ -12,7 +12,7 @@ import { KnownData } from "../../support/platform/known-data.ts";
 import { classTarget } from "../calls/deployment.ts";
 import { groupEnvironment } from "../../group/client/binding-clients.ts";
 import { leaveName } from "../calls/id-index.ts";
-import { giveText, idOf } from "../calls/ids.ts";
+import { giveJurisdiction, giveText, idOf } from "../calls/ids.ts";
 import { afterCall } from "../sandbox/deferred-calls.ts";
 
 /** The platform continues the work of `waitUntil` for 30 s. */
@@ -26,7 +26,7 @@ const callBytes = 8 * 1024;
 const nextAttemptsMs = new KnownData<string, number>(4096);
 
 export function indexedId(namespace: DurableObjectNamespace, env: object, name: string): DurableObjectId {
-  const id = idOf(namespace, name);
+  const id = giveJurisdiction(idOf(namespace, name), env);
   if (id.name === undefined) return id;
   const enter = async (text: string): Promise<void> => {
     nextAttemptsMs.set(text, Date.now() + timeoutMs);

@@ -11,6 +11,8 @@
 import { ignoring } from "../../group/base/errors.ts";
 import { logAccess } from "../../group/base/log.ts";
 import type { Target } from "../../group/base/target.ts";
+import { groupEnvironment } from "../../group/client/binding-clients.ts";
+import { isUnrestored } from "../../node/start/object-sources.ts";
 import { movingBack } from "../base/move-back.ts";
 import { forgetName, nameById, requireName } from "../calls/id-index.ts";
 import { real } from "../sandbox/deferred-calls.ts";
@@ -83,13 +85,17 @@ export function unlessAbsent<Result>(
   });
 }
 
+export function isMoveTarget(namespace: DurableObjectNamespace, env: object): boolean {
+  return isAmong(moveTargets, namespace, env);
+}
+
 /**
  * Returns the route of a stub without `movingFrom()`, or undefined if no class moves to this binding. If the data is
  * still in the plain object, an unchecked call would start a second object beside it. So this route rejects a call to a
  * replicated object that has neither received its data nor been used.
  */
 export function guardedRoute(namespace: DurableObjectNamespace, env: object): Route | undefined {
-  if (!isAmong(moveTargets, namespace, env)) return undefined;
+  if (!isMoveTarget(namespace, env)) return undefined;
   return (call) =>
     unlessAbsent(call.send(true), ({ isUsed }) => (isUsed ? call.send(false) : Promise.reject(notHere())));
 }
@@ -121,6 +127,8 @@ export function movingRoute(
   };
   // During a deploy, the old object can still run a version without `$move`.
   const notMoved = (error: unknown): null => {
+    // The plain object would serve in place of data that is elsewhere.
+    if (isUnrestored(error)) throw error;
     const validationError = validationErrorBehind(error);
     if (validationError === undefined || reported.has(sides.from)) return null;
     reported.add(sides.from);
@@ -143,7 +151,7 @@ export function movingRoute(
       );
     if (name !== undefined) {
       return await unlessAbsent(call.send(true, name), async ({ isUsed }) => {
-        if (!isUsed) await requireNoFormerData(sides.to, name);
+        if (!isUsed) await requireNoFormerData(groupEnvironment(sides.to, env), name);
         return await move();
       });
     }

@@ -7,6 +7,7 @@
  * `wrapped/references.ts` is the leader's side.
  */
 
+import { nodesOfTarget } from "../../group/client/binding-clients.ts";
 import type { Target } from "../../group/base/target.ts";
 import { objectName } from "../../node/protocol/calls.ts";
 import { anyField, openFunction } from "../base/references.ts";
@@ -72,7 +73,7 @@ export async function hold(holder: Holder, references: readonly KeptReference[])
 async function meet({ namespace, target }: Peer, claims: readonly Claim[], lent?: readonly object[]): Promise<unknown> {
   const [claim] = claims as [Claim];
   try {
-    const node = namespace.getByName(objectName(target.group, claim.node));
+    const node = nodesOfTarget(target, namespace).getByName(objectName(target.group, claim.node));
     const call = Reflect.get(node, meetMethod) as (...args: unknown[]) => Promise<unknown>;
     const names = claims.map(({ id }) => nameOfCall(id));
     return await inTime(target, claim, call(names, lent));

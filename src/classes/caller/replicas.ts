@@ -15,6 +15,8 @@ import { requireName } from "../calls/id-index.ts";
 import { groupOf, plainGroupOf } from "../calls/object-names.ts";
 import type { Replicated } from "../replicated.ts";
 import { giveName, idWithText, isUnique, requireId, uniqueName } from "../calls/ids.ts";
+import { inJurisdiction } from "../../support/settings/env.ts";
+import { wholeNamespace, ifOwnJurisdiction } from "../../group/client/jurisdiction.ts";
 import { indexedId } from "./indexed-ids.ts";
 import {
   foreignRoute,
@@ -140,13 +142,13 @@ export function replicas<Class extends Replicated>(
 ): Replicas<Class>;
 export function replicas(namespace: object, env: object = workerEnv): object {
   const binding = (): DurableObjectNamespace => {
-    if (Object(namespace) === namespace) return real(namespace) as DurableObjectNamespace;
+    if (Object(namespace) === namespace) return wholeNamespace(real(namespace) as DurableObjectNamespace, env);
     throw new TypeError(`replicas() takes the binding of a class, and got ${typeof namespace}. Check its name.`);
   };
   const idFromName = (name: unknown): DurableObjectId => indexedId(binding(), env, String(name));
   const get = (which: string | DurableObjectId, options?: ReplicaOptions): ReplicaConnections => {
     refuseIdText(which, [binding()]);
-    const [name, id] = typeof which === "string" ? [which] : [nameOf(which), which];
+    const [name, id] = typeof which === "string" ? [which] : [nameOf(which, env), which];
     const needsLookup = id !== undefined && id.name !== name && !isUnique(name);
     // No plain object can have an id from this `newUniqueId`.
     const route = isUnique(name) ? undefined : guardedRoute(binding(), env);
@@ -158,8 +160,8 @@ export function replicas(namespace: object, env: object = workerEnv): object {
     idFromName,
     idFromString: (text: string) => idFromText(text, binding()),
     newUniqueId: (options?: DurableObjectNamespaceNewUniqueIdOptions) =>
-      unrestricted(options?.jurisdiction, idFromName(uniqueName())),
-    jurisdiction: (name?: string) => unrestricted(name, replicas(namespace as Binding, env)),
+      ifOwnJurisdiction(options?.jurisdiction, env, idFromName(uniqueName())),
+    jurisdiction: (name?: string) => ifOwnJurisdiction(name, env, replicas(namespace as Binding, env)),
     movingFrom: (old: DurableObjectNamespace) => movingNamespace(binding(), real(old), env),
   };
 }
@@ -169,11 +171,14 @@ function movingNamespace(namespace: DurableObjectNamespace, old: DurableObjectNa
   if (old === namespace || !("idFromName" in Object(old))) {
     throw new TypeError("movingFrom() takes the binding of the plain class.");
   }
-  requireIdObject(old.idFromName(""));
+  requireIdObject(old.idFromName(""), env);
   const locate = (which: string | DurableObjectId, { locationHint }: StubOptions = {}) => {
-    const name = typeof which === "string" ? which : requireIdObject(which).name;
+    const name = typeof which === "string" ? which : requireIdObject(which, env).name;
     const text = name ?? which.toString();
-    const oldId = (): DurableObjectId => (name === undefined ? old.idFromString(text) : old.idFromName(name));
+    // An id from a restricted namespace names the plain object inside.
+    const place = typeof which === "string" ? undefined : which.jurisdiction;
+    const oldId = (): DurableObjectId =>
+      name === undefined ? old.idFromString(text) : restricted(old, place, env).idFromName(name);
     const open = (): OldObject => old.get(oldId(), locationHint && { locationHint }) as unknown as OldObject;
     return { name, text, open, isForeign: name === undefined && !isIdOf(old, text) };
   };
@@ -208,8 +213,8 @@ function movingNamespace(namespace: DurableObjectNamespace, old: DurableObjectNa
     idFromString: (text: string) =>
       isUnique(text) || !isIdOf(old, text) ? idFromText(text, namespace) : old.idFromString(text),
     newUniqueId: (options?: DurableObjectNamespaceNewUniqueIdOptions) =>
-      unrestricted(options?.jurisdiction, old.newUniqueId()),
-    jurisdiction: (name?: string) => unrestricted(name, movingNamespace(namespace, old, env)),
+      restricted(old, options?.jurisdiction, env).newUniqueId(),
+    jurisdiction: (name?: string) => movingNamespace(namespace, restricted(old, name, env), env),
     move: (which: string | DurableObjectId, options?: MoveOptions) => {
       refuseIdText(which, [old, namespace]);
       const { name, text, open, isForeign } = locate(which);
@@ -230,19 +235,17 @@ function idFromText(text: string, namespace: DurableObjectNamespace): DurableObj
   return idWithText(requireId(text), [namespace]);
 }
 
-function nameOf(id: DurableObjectId): string {
-  return requireIdObject(id).name ?? requireId(id.toString());
+function nameOf(id: DurableObjectId, env: object): string {
+  return requireIdObject(id, env).name ?? requireId(id.toString());
 }
 
-function requireIdObject(id: DurableObjectId): DurableObjectId {
+function requireIdObject(id: DurableObjectId, env: object): DurableObjectId {
   if (!("equals" in Object(id))) throw new TypeError("The name of a replicated object is a string.");
-  return unrestricted(id.jurisdiction, id);
+  return ifOwnJurisdiction(id.jurisdiction, env, id);
 }
 
-/** Returns the value, unless a jurisdiction is given. */
-function unrestricted<Value>(jurisdiction: string | null | undefined, value: Value): Value {
-  if (jurisdiction === undefined || jurisdiction === null) return value;
-  throw new TypeError(
-    "A replicated object cannot be restricted to a jurisdiction. Keep such objects plain. durable-raft places its nodes by hints alone.",
-  );
+/** Restricts the namespace of a plain class. A runtime without jurisdictions leaves it as it is. */
+function restricted(old: DurableObjectNamespace, name: string | null | undefined, env: object): DurableObjectNamespace {
+  if (typeof name !== "string" || old.idFromName("").jurisdiction === name) return old;
+  return inJurisdiction(groupEnvironment(old, ifOwnJurisdiction(name, env, env))).RAFT_NODE;
 }

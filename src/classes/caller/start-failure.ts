@@ -15,7 +15,7 @@ import { BoundedMap } from "../../support/memory/bounded-map.ts";
 import { newerRuntimeAdvice } from "../../support/platform/class-requirements.ts";
 import { workerEnv } from "../../support/platform/worker-runtime.ts";
 import { probe } from "../calls/fan-out.ts";
-import { clientOf, namespaceOf } from "../../group/client/binding-clients.ts";
+import { clientOf, namespaceOf, nodesOfTarget } from "../../group/client/binding-clients.ts";
 
 interface Check {
   reason: string | null;
@@ -56,7 +56,7 @@ export async function unlessBroken<Result>(target: Target, call: (target: Target
     if (reason !== null && !hasAnswered()) {
       failure = new Error(`No node of this object starts. ${withoutName.test(reason) ? lostName : reason}`);
       // The registry of the class may not start either, so it could not announce itself.
-      const registry = namespace.idFromName(objectName(monitorObject.group, monitorObject.node));
+      const registry = nodesOfTarget(target, namespace).idFromName(objectName(monitorObject.group, monitorObject.node));
       target.keepAlive?.(announceClass(workerEnv, registry).catch(() => undefined));
       reject(failure);
     }
@@ -92,14 +92,15 @@ async function sharedFailureOf(target: Target): Promise<string | null> {
 }
 
 /** Returns the error that the code of all nodes throws; null if one of them does something else. */
-async function failureOf({ env, group, members }: Target): Promise<string | null> {
+async function failureOf(target: Target): Promise<string | null> {
+  const { group, members } = target;
   const reasons = await Promise.all(
     members.map(async ({ id, locationHint }) => {
       try {
         const options = {
           ...(locationHint !== undefined && { locationHint: locationHint as DurableObjectLocationHint }),
         };
-        await probe(env.RAFT_NODE.getByName(objectName(group, id), options), probeMs);
+        await probe(nodesOfTarget(target).getByName(objectName(group, id), options), probeMs);
         return null;
       } catch (error) {
         const { remote, retryable, overloaded } = error as Readonly<Record<string, unknown>>;

@@ -350,7 +350,7 @@ export function stubOf(
     return using(checked, 0, "refuse", true);
   };
   const fields: PropertyDescriptorMap = {
-    $admin: { get: () => adminOf(usingGroup, usingData, objectName), configurable: true },
+    $admin: { get: () => adminOf(usingGroup, usingData, objectName, route !== undefined), configurable: true },
     [sendCommand]: { value: invoke },
     ...(objectId !== undefined && Object.getOwnPropertyDescriptors({ id: objectId, name: objectId.name })),
   };

@@ -7,6 +7,7 @@
  * `interrupted`.
  */
 
+import { nodesOfTarget } from "../../group/client/binding-clients.ts";
 import { concatenate } from "../../support/bytes/records.ts";
 import { ApiError } from "../../group/base/errors.ts";
 import type { Target } from "../../group/base/target.ts";
@@ -128,7 +129,7 @@ async function whileOpen<Value>(target: Target, claim: Claim, sent: Promise<Valu
 }
 
 async function send(target: Target, { node, id }: Claim, init: RequestInit, headers = {}): Promise<Response> {
-  const stub = target.env.RAFT_NODE.getByName(objectName(target.group, node));
+  const stub = nodesOfTarget(target).getByName(objectName(target.group, node));
   const own = { [collectHeader]: nameOfCall(id), [patienceHeader]: String(patienceOf(target)) };
   return await stub.fetch(internalOrigin, { ...init, headers: { ...headers, ...own } });
 }

@@ -8,8 +8,7 @@
 
 import { groupTarget, type Target } from "../../group/base/target.ts";
 import { groupEnvironment } from "../../group/client/binding-clients.ts";
-import { type Env, isNamespace } from "../../support/settings/env.ts";
-import { hasId } from "../../node/base/own-binding.ts";
+import { type Env, hasId, isNamespace } from "../../support/settings/env.ts";
 import { type Circumstances, seedBytes } from "../codec/call-codec.ts";
 
 /** The target of calls that are encoded for a replicated class, whose binding the user has named. */
@@ -34,8 +33,6 @@ export function effectHosts(env: object): readonly string[] {
 /** The environment of a node. It calls its peers through the binding of its own class. */
 export function nodeEnvironment(id: DurableObjectId, env: object): Env {
   const { name = "" } = id;
-  // Its peers and its effects would be objects outside of the jurisdiction.
-  if (id.jurisdiction !== undefined) throw new Error("A replicated object cannot be restricted to a jurisdiction.");
   const own = Object.values(env).find((binding) => {
     // A visited plain object can have a name with a lone surrogate, which arrives changed.
     return isNamespace(binding) && (binding.idFromName(name).equals(id) || hasId(binding, id));

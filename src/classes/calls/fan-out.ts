@@ -74,7 +74,12 @@ export class FanOut {
    */
   guard(target: Target): Target {
     if (this.objects < 2 || this.objects * target.members.length <= maxDirectNodes) return target;
-    const namespace = target.env.RAFT_NODE;
+    const guarded = this.guarding(target.env.RAFT_NODE);
+    realBindings.set(guarded, target.env.RAFT_NODE);
+    return { ...target, env: { ...target.env, RAFT_NODE: guarded } };
+  }
+
+  private guarding(namespace: DurableObjectNamespace): DurableObjectNamespace {
     const getByName = (name: string, options?: DurableObjectNamespaceGetDurableObjectOptions): object => {
       const key = `${options?.locationHint} ${name.slice(name.indexOf("/"))}`;
       const route = this.routes.getOrInsertComputed(key, () => new Route());
@@ -86,10 +91,8 @@ export class FanOut {
       };
       return { fetch };
     };
-    const jurisdiction = (name: DurableObjectJurisdiction): DurableObjectNamespace => namespace.jurisdiction(name);
-    const guarded = { getByName, jurisdiction } as DurableObjectNamespace;
-    realBindings.set(guarded, namespace);
-    return { ...target, env: { ...target.env, RAFT_NODE: guarded } };
+    const jurisdiction = (name: DurableObjectJurisdiction): object => this.guarding(namespace.jurisdiction(name));
+    return { getByName, jurisdiction } as DurableObjectNamespace;
   }
 }
 

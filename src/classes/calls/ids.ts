@@ -7,6 +7,7 @@
  * both its identity and its name as marks, because the name of its group can be a hash.
  */
 
+import type { Env } from "../../support/settings/env.ts";
 import type { Sql } from "../../support/sql/sql.ts";
 import { plainGroupOf } from "./object-names.ts";
 import { deleteMarks, marksAfter, writeMark } from "../base/marks.ts";
@@ -62,6 +63,14 @@ export function idWithText(
  */
 export function giveName(id: DurableObjectId, name: string | undefined): DurableObjectId {
   return id.name === name ? id : Object.defineProperty(id, "name", { value: name, enumerable: true });
+}
+
+/**
+ * Shows the Worker's jurisdiction in the given id, and returns that id. Its text stays that of the unrestricted
+ * namespace, because it only stands for a name.
+ */
+export function giveJurisdiction(id: DurableObjectId, { RAFT_JURISDICTION: value }: Partial<Env>): DurableObjectId {
+  return value === undefined ? id : Object.defineProperty(id, "jurisdiction", { value, enumerable: true });
 }
 
 /** Replaces the id's `toString`, and makes its `equals` compare the texts of two ids. */

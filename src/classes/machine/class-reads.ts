@@ -104,11 +104,7 @@ export class ClassReads {
     const { object, state } = this.host;
     if (!object.reads.includes(method)) throw new TypeError(`${method}() is not among the class's reads.`);
     if (state.version === 0) {
-      throw (
-        object.validationError() ??
-        state.failure ??
-        new Error("The object has not started. Call any of its methods to see the error.")
-      );
+      throw object.validationError() ?? state.failure ?? notStarted();
     }
     const result = this.now(method, this.stateSteps(method));
     if (result !== null) return jsonOf(method, result);
@@ -202,6 +198,10 @@ export class ClassReads {
   private failed(error: unknown): void {
     [this.host.object.instances.failure, this.failedAtMs] = [error as Error, Date.now()];
   }
+}
+
+export function notStarted(): never {
+  throw new Error("The object has not started. Call any of its methods to see the error.");
 }
 
 /** The result that makes a caller send its read as a command. */

@@ -149,7 +149,7 @@ export class CommandPreparer {
     let first: readonly Prepared[] | null = null;
     const length = this.decodedLength(commands, next);
     const { firstUse, reads } = this.host;
-    const waiting = firstUse.visitFor(commands) ?? this.constructFirst() ?? reads.round ?? this.memory.waitFor(length);
+    const waiting = firstUse.checksFor(commands) ?? this.constructFirst() ?? reads.round ?? this.memory.waitFor(length);
     if (waiting !== null) this.postponeUntil(waiting, commands, next);
     if (waiting !== null || this.awaitStorage(commands, next)) return [];
     this.memory.hold(length);

@@ -32,6 +32,11 @@ export class Bindings {
     this.to = to;
   }
 
+  /** The binding of the plain class, if this Worker has one. */
+  get ownNamespace(): DurableObjectNamespace | undefined {
+    return this.find(Object.keys(this.env).find((name) => this.isOwn(name)) ?? "");
+  }
+
   /** Where a move would go now. */
   get nextHome(): Home {
     return { id: namespaceId(this.namespaceOf()), binding: this.to };

@@ -14,6 +14,8 @@
 import { logAccess } from "../../group/base/log.ts";
 import { ApiError } from "../../group/base/errors.ts";
 import type { Target } from "../../group/base/target.ts";
+import { isUnrestored } from "../../node/start/object-sources.ts";
+import type { Env } from "../../support/settings/env.ts";
 import { awaitUpTo, Deadline, pause } from "../../support/time/time.ts";
 import { thrownText } from "../base/thrown-text.ts";
 import { type MoveRequest, restartsToMove } from "../caller/moving.ts";
@@ -30,6 +32,8 @@ import { copyToPlain } from "../transfer/plain-copy.ts";
 import { describeContent } from "../transfer/residence.ts";
 import type { Bindings, Home } from "./bindings.ts";
 import { hasData, requireNoFormerData } from "../transfer/former-object.ts";
+import { requireNoTwin } from "./twin.ts";
+import { announceSource } from "../caller/move-source.ts";
 import { digestOfData } from "./plain-data.ts";
 import { PlainInstance } from "./plain-instance.ts";
 
@@ -86,6 +90,7 @@ export class Mover {
   private isOwner = false;
   private begunAtMs = 0;
   private retryAtMs = 0;
+  private announceAtMs = 0;
   private postponements = 0;
 
   constructor(host: MoverHost) {
@@ -123,6 +128,7 @@ export class Mover {
 
   /** Calls `serve` when one side is ready, with the `destination` of that moment. */
   async route<Result>(serve: (destination: string | undefined) => Promise<Result>): Promise<Result> {
+    this.announce();
     while (!this.isSettled || (this.destination !== undefined && this.movesBack && this.mayRetry)) {
       await (this.running ?? this.begin()).catch((error: unknown) => {
         if (!this.isSettled) throw error;
@@ -133,6 +139,7 @@ export class Mover {
 
   /** Moves the object as the settings of its own Worker version demand, so callers with other settings can't bounce it. */
   async move(request: MoveRequest): Promise<void> {
+    this.announce();
     if (request.isSweep === true) {
       while (this.running !== null) await this.running.catch(() => undefined);
       const id = String(this.ctx.id);
@@ -166,6 +173,20 @@ export class Mover {
     });
   }
 
+  /** Lets the replicated class find the plain one. A wrong option `to` fails only the move. */
+  private announce(): void {
+    if (Date.now() < this.announceAtMs) return;
+    this.announceAtMs = Date.now() + retryMs;
+    void Promise.try(() => {
+      const { ownNamespace } = this.host.bindings;
+      if (ownNamespace !== undefined) announceSource(this.env, this.ctx.id, ownNamespace);
+    }).catch(() => undefined);
+  }
+
+  private get env(): Env {
+    return groupEnvironment(this.namespace, this.host.env);
+  }
+
   private get isSettled(): boolean {
     if (this.holdsCalls) return false;
     return this.destination === undefined ? this.isOwner || !this.movesBack : this.departure.isOpen === true;
@@ -190,7 +211,8 @@ export class Mover {
 
   private begin(request?: MoveRequest): Promise<void> {
     const failed = (error: unknown): never => {
-      this.retryAtMs = Date.now() + retryMs;
+      // A caller that got no error would use the plain object.
+      if (!isUnrestored(error)) this.retryAtMs = Date.now() + retryMs;
       const name = request?.name ?? this.ctx.id.name ?? null;
       logAccess({ event: "move_failed", object: String(this.ctx.id), name, reason: thrownText(error) });
       throw error;
@@ -223,7 +245,10 @@ export class Mover {
     if ((this.destination ?? name) !== id) await leaveName(await this.targetOf(id), this.destination ?? name);
     if (this.destination !== undefined) return;
     // The caller of a sweep can't make this visit. With swapped bindings, it would reach the plain class's `fetch`.
-    if (request.isSweep === true && request.keep === undefined) await requireNoFormerData(this.namespace, name);
+    if (request.isSweep === true && request.keep === undefined) await requireNoFormerData(this.env, name);
+    if (request.keep === undefined && name !== id) {
+      await requireNoTwin(this.ctx, this.host.bindings.ownNamespace, this.env, name);
+    }
     await this.moveIn(name, request.keep);
   }
 
@@ -363,7 +388,7 @@ export class Mover {
   }
 
   private async targetOf(name: string): Promise<Target> {
-    return classTarget(groupEnvironment(this.namespace, this.host.env), await groupOf(name), stepTimeoutMs);
+    return classTarget(this.env, await groupOf(name), stepTimeoutMs);
   }
 }
 

@@ -11,11 +11,11 @@ import { internalOrigin } from "../../node/protocol/calls.ts";
 import { hasTable } from "../../support/sql/definitions.ts";
 import { quoted } from "../../support/sql/table-shape.ts";
 import { withTimeout } from "../../support/time/time.ts";
-import type { ReplicatedClass } from "../base/replicated-class.ts";
+import { holdingError, holdingStatus, namelessStub, nodeVisitUrl } from "../../node/start/outside.ts";
+import type { CallBudget } from "../../node/transport/call-budget.ts";
+import { type Env, inJurisdiction, jurisdictionOf } from "../../support/settings/env.ts";
 import { thrownText } from "../base/thrown-text.ts";
-import { isIndexGroup } from "../calls/id-index.ts";
-import { isUnique } from "../calls/ids.ts";
-import { isRehearsalGroup, plainGroupOf } from "../calls/object-names.ts";
+import { isPresent } from "./occupancy.ts";
 import { classSchema } from "./class-schema.ts";
 import { hasValues } from "./plain-values.ts";
 import { hasRows } from "./residence.ts";
@@ -30,20 +30,23 @@ const remedy =
   "To move it in, export movable(PlainClass, { to }) under this class's name and the replicated class under a new one, " +
   "and call it through movingFrom(). See docs/replicate/move.md of durable-raft.";
 
-export function formerObjectOf(group: string, namespace: DurableObjectNamespace): ReplicatedClass["former"] {
-  if (isIndexGroup(group) || isRehearsalGroup(group) || isUnique(group)) return undefined;
-  const requireEmpty = async (name: string): Promise<void> => {
-    if (!nodeName.test(name) && (await visit(namespace, name))) throw hidesData();
-  };
-  return { name: plainGroupOf(group), requireEmpty };
+/** In a jurisdiction, the plain object may be inside or outside. */
+export async function requireNoPlainData(env: Env, name: string, budget?: CallBudget): Promise<void> {
+  if (nodeName.test(name)) return;
+  const stubs = [() => inJurisdiction(env).RAFT_NODE.getByName(name)];
+  if (jurisdictionOf(env) !== undefined) stubs.push(() => namelessStub(env.RAFT_NODE, name));
+  const found = await Promise.all(stubs.map((open) => budget?.run("", () => visit(open)) ?? visit(open)));
+  if (found.includes(true)) throw hidesData();
 }
 
 /**
  * Call it before a move to a new replicated object. If the user has given `movable` the new class name, an empty object
  * would move in, and hide the data under the old name. A failed visit is ignored, so that the plain objects keep serving.
  */
-export async function requireNoFormerData(namespace: DurableObjectNamespace, name: string): Promise<void> {
-  if (!nodeName.test(name) && (await visit(namespace, name).catch(() => false))) throw hidesData();
+export function requireNoFormerData(env: Env, name: string): Promise<void> {
+  return requireNoPlainData(env, name).catch((error: unknown) => {
+    if (!("retryable" in (error as Error))) throw error;
+  });
 }
 
 function hidesData(): Error {
@@ -51,10 +54,10 @@ function hidesData(): Error {
 }
 
 /** Returns whether the plain object has data. */
-async function visit(namespace: DurableObjectNamespace, name: string): Promise<boolean> {
+export async function visit(open: () => DurableObjectStub): Promise<boolean> {
   try {
     return await withTimeout(visitMs, async (signal) => {
-      const { status } = await namespace.getByName(name).fetch(visitUrl, { method: "POST", signal });
+      const { status } = await open().fetch(visitUrl, { method: "POST", signal });
       if (status !== 204 && status !== 409) throw new Error(`It has responded with the status ${status}.`);
       return status === 409;
     });
@@ -73,10 +76,21 @@ export async function answerVisit(storage: DurableObjectStorage): Promise<Respon
 
 /**
  * Throws if the object has no name. The platform drops a name of more than 1,024 bytes, and only an error stops the
- * constructor of a subclass. So this error also answers a visit.
+ * constructor of a subclass. So this error also answers a visit. In a jurisdiction, each new object visits empty ones
+ * without a name, which must not log an exception.
  */
-export function requireNamed({ id, storage }: DurableObjectState): void {
-  if (id.name === undefined) throw new Error(needsName + (hasStored(storage) ? withData : ""));
+export function requireNamed(ctx: DurableObjectState, env: Partial<Env>): void {
+  const { id, storage } = ctx;
+  if (id.name !== undefined) return;
+  requireNoNamelessNode(ctx);
+  if (hasStored(storage)) throw new Error(needsName + withData);
+  if (env.RAFT_JURISDICTION === undefined) throw new Error(needsName);
+}
+
+/** A node can't run without its name, and an instance that has none would also get its later calls. */
+export function requireNoNamelessNode({ id, storage: { sql } }: DurableObjectState): void {
+  if (id.name !== undefined || !["raft_state", "raft_members"].some((name) => hasTable(sql, name))) return;
+  throw new Error(`${needsName} ${holdingError(isPresent(sql) ? "data" : "traces")}`);
 }
 
 /** Makes an object that is not a node fail every event but a visit. If its constructor threw, each visit would log an exception. */
@@ -84,7 +98,10 @@ export function serveVisitsOnly(object: object, { storage }: DurableObjectState,
   const refuse = (): never => {
     throw refusal;
   };
-  const fetch = (request: Request): Promise<Response> => (request.url === visitUrl ? answerVisit(storage) : refuse());
+  const fetch = ({ url }: Request): Response | Promise<Response> => {
+    if (url === nodeVisitUrl) return new Response(null, { status: holdingStatus.nothing });
+    return url === visitUrl ? answerVisit(storage) : refuse();
+  };
   const get = (prototype: object, name: string | symbol): unknown => {
     if (typeof name === "symbol" || name === "then" || name in Object.prototype) return Reflect.get(prototype, name);
     return name === "fetch" ? fetch : refuse;

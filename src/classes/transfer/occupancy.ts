@@ -7,6 +7,7 @@
  * Object.
  */
 
+import { hasTable } from "../../support/sql/definitions.ts";
 import type { Sql } from "../../support/sql/sql.ts";
 import { readMark, residenceIn } from "../base/marks.ts";
 import { partNumbers } from "../base/parts.ts";
@@ -31,6 +32,13 @@ export function occupancyOf(sql: Sql, version: number): BackupStatus["state"] {
   const residence = residenceIn(sql);
   if (residence > 0) return residence % 2 === 0 ? "present" : "moved";
   return readMark(sql, blankMark) === undefined ? "present" : "absent";
+}
+
+/** For a storage whose node may not be running. */
+export function isPresent(sql: Sql): boolean {
+  if (!hasTable(sql, "replicated_state")) return false;
+  const [row] = sql.exec<{ version: number }>("SELECT version FROM replicated_state").toArray();
+  return occupancyOf(sql, row?.version ?? 0) === "present";
 }
 
 /**

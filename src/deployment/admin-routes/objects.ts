@@ -42,6 +42,7 @@ import {
   unrestoredBackup,
 } from "../object-backups/lookup.ts";
 import { backUpNow, chooseBackup, restoreBackup, savedEarlier } from "../object-backups/restore.ts";
+import { acceptObjectsRoute } from "./accept-objects.ts";
 import { dumpResponse } from "./tables.ts";
 
 export const objectRoutes = [
@@ -50,6 +51,7 @@ export const objectRoutes = [
   plainResource("/v1/objects/:class/object", { GET: { query: ["name", "group"], handle: show } }),
   streamResource("/v1/objects/:class/dump", { query: ["name", "group", "backup", "time"], handle: dump }),
   plainResource("/v1/objects/:class/backups", { POST: { query: ["name", "group"], handle: backUp } }),
+  acceptObjectsRoute,
   plainResource("/v1/objects/:class/restore", {
     POST: { query: ["name", "group", "backup", "time", "effects"], handle: restore },
   }),

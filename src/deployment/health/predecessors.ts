@@ -1,13 +1,15 @@
 /**
  * Compares the objects of a class with those of the earlier deployments that have used its bucket.
  *
- * When an operator moves to a new deployment with the same bucket, its replicated objects begin empty until they are
+ * When an operator moves to a new deployment with the same bucket, its replicated objects refuse calls until they are
  * restored. The bucket has a registry of objects for each deployment. From those, `leftBehind` finds the objects that
  * were never restored here, or that the earlier deployment has changed since.
  */
 
 import { type ObjectClass, relativesOf, timeOfFirstBackup } from "../lookup/classes.ts";
 import type { Registry } from "../../group/backups/registry.ts";
+import { bucketFailed } from "../../group/backups/bucket.ts";
+import { readAcceptance, replacesEntry } from "../../node/registry/predecessors.ts";
 import type { ObjectEntry } from "../../node/registry/entries.ts";
 
 export interface EarlierObject {
@@ -48,7 +50,7 @@ export async function earlierObjects(
   for (const { registry } of (await relativesOf(found)).filter(({ isEarlier }) => isEarlier)) {
     for (const [position, entry] of await registry.entries(limit, prefix, after)) {
       const former = byPosition.get(position);
-      if (former === undefined || supersedes(entry, former.entry)) {
+      if (former === undefined || replacesEntry(entry, former.entry)) {
         byPosition.set(position, { position, entry, registry });
       }
     }
@@ -56,20 +58,11 @@ export async function earlierObjects(
   return [...byPosition.values()].toSorted((one, other) => (one.position < other.position ? -1 : 1)).slice(0, limit);
 }
 
-/**
- * Whether the entry of a later deployment replaces that of a former one. The later deployment may have been a trial,
- * after which the former one has kept running. So the newer backup decides.
- */
-function supersedes({ state, lastBackup }: ObjectEntry, former: ObjectEntry): boolean {
-  if (lastBackup === undefined) return state !== "present" || former.lastBackup === undefined;
-  return lastBackup.timeMs >= (former.lastBackup?.timeMs ?? 0);
-}
-
 /** Returns the objects whose newest data is not in this deployment. It wakes none. */
 export async function leftBehind(found: ObjectClass): Promise<readonly LeftBehind[]> {
   if (Date.now() - ((await timeOfFirstBackup(found)) ?? Infinity) > comparedForMs) return [];
   const objects = (await earlierObjects(found, maxCompared)).filter(({ entry }) => entry.state === "present");
-  if (objects.length === 0) return [];
+  if (objects.length === 0 || (await readAcceptance(found.registry).catch(bucketFailed)) !== undefined) return [];
   const inherited = await found.registry.inherited(maxCompared);
   // `inherited` has the objects that were restored here, and is sorted by group instead of by position. If the limit
   // has cut it short, it says nothing about the groups after its end.

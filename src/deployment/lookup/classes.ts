@@ -7,10 +7,10 @@
  */
 
 import { type Env, isNamespace, localObjectBinding } from "../../support/settings/env.ts";
-import { listBucket, putText } from "../../group/backups/bucket.ts";
+import { bucketFailed, listBucket, putText } from "../../group/backups/bucket.ts";
 import { ignoringLock } from "../../support/platform/bucket-calls.ts";
 import { Registry } from "../../group/backups/registry.ts";
-import { objectsFolder } from "../../node/registry/entries.ts";
+import { maxRelatives, publishedFolder, publishedIds } from "../../node/registry/predecessors.ts";
 
 export interface ObjectClass {
   /** The name of its binding. */
@@ -30,8 +30,6 @@ export interface Relative {
   /** Whether its first backup came before that of this deployment. A later one is a copy, such as a preview. */
   readonly isEarlier: boolean;
 }
-
-const maxRelatives = 50;
 
 /**
  * Returns the Durable Object bindings of the application. A binding does not show whether its class is replicated, so
@@ -79,26 +77,17 @@ export async function publishClass(found: ObjectClass): Promise<boolean> {
   const { bucket, id } = found.registry;
   const ids = await registriesOf(found, Infinity);
   if (ids.includes(id)) return true;
-  await putText(bucket, `${folderOf(found)}${new Date().toISOString()}/${id}`, "").catch(ignoringLock);
+  await putText(bucket, `${publishedFolder(found.name)}${new Date().toISOString()}/${id}`, "").catch(ignoringLock);
   return false;
 }
 
 /** Undefined until this deployment has backed up an object of the class. */
 export async function timeOfFirstBackup(found: ObjectClass): Promise<number | undefined> {
   const { bucket, id } = found.registry;
-  const keys = await listBucket(bucket, { prefix: folderOf(found) }, maxRelatives);
+  const keys = await listBucket(bucket, { prefix: publishedFolder(found.name) }, maxRelatives);
   return keys.find(({ key }) => key.endsWith(`/${id}`))?.uploaded.getTime();
 }
 
-function folderOf({ name }: ObjectClass): string {
-  return `${objectsFolder}classes/${name}/`;
-}
-
-/**
- * Returns the ids of the registries that deployments have published for this binding, in the order of their first
- * backups.
- */
-async function registriesOf(found: ObjectClass, limit = maxRelatives): Promise<readonly string[]> {
-  const keys = await listBucket(found.registry.bucket, { prefix: folderOf(found) }, limit);
-  return [...new Set(keys.map(({ key }) => key.slice(key.lastIndexOf("/") + 1)))];
+function registriesOf({ registry, name }: ObjectClass, limit?: number): Promise<readonly string[]> {
+  return publishedIds(registry.bucket, name, limit).catch(bucketFailed);
 }

@@ -156,6 +156,17 @@ export function objectsDescription(): ResourceDescription {
         answers: { 201: answer("The backup.", objectOf({ class: text, ...address, backup: "ObjectBackup" })) },
         errors,
       },
+      "POST /v1/objects/{class}/accept-empty": {
+        id: "acceptEmptyObjects",
+        summary: "Lets an object, or all objects of the class, start without the data that they have elsewhere.",
+        description: "It ends the error `awaits_restore`, and erases nothing. Only `all` needs the bucket.",
+        query: { ...query, all: described(boolean, "The whole class, in place of `name` or `group`.") },
+        answers: ok(
+          "What was accepted. `group` is null for the whole class.",
+          objectOf({ class: text, group: nullable(text) }),
+        ),
+        errors,
+      },
       "POST /v1/objects/{class}/restore": {
         id: "restoreObject",
         summary: "Backs up an object, and then replaces its data with that of an earlier backup.",

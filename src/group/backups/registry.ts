@@ -62,6 +62,8 @@ export interface Run {
   readonly tour?: TourState | undefined;
 }
 
+/** Stands in `inherited/` for a backup, if the object was accepted as empty. */
+const acceptedId = "accepted";
 const maxReasonLength = 300;
 const noticeForm = /\/(\d{13})-(\w+)\/([^/]+)$/;
 
@@ -182,7 +184,7 @@ export class Registry extends RegistryEntries {
 
   /** Whether the object was ever restored from a backup of another deployment. */
   async hasInherited(group: string): Promise<boolean> {
-    return (await this.read(`inherited/${group}`)) !== undefined;
+    return ![undefined, acceptedId].includes(await this.read<string>(`inherited/${group}`));
   }
 
   /** Returns the time of the last such backup for each group. 0.5.0 stored no time, so that of the restore stands in. */
@@ -197,8 +199,13 @@ export class Registry extends RegistryEntries {
     );
   }
 
-  putInherited(group: string, { id, timeMs }: ObjectBackup): Promise<void> {
+  putInherited(group: string, { id, timeMs }: Pick<ObjectBackup, "id" | "timeMs">): Promise<void> {
     return putText(this.bucket, `${this.folder}inherited/${group}`, JSON.stringify(id), { time: String(timeMs) });
+  }
+
+  /** Health then no longer counts the object as left behind. */
+  async putAccepted(group: string): Promise<void> {
+    if (!(await this.hasInherited(group))) await this.putInherited(group, { id: acceptedId, timeMs: Date.now() });
   }
 
   lastRun(): Promise<Run | undefined> {

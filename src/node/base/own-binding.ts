@@ -5,7 +5,8 @@
  * of other state machines. Through `RAFT_NODE`, its nodes would take objects of another class for their peers.
  */
 
-import { type Env, isNamespace } from "../../support/settings/env.ts";
+import { type Env, hasId, inJurisdiction, isNamespace, jurisdictionOf } from "../../support/settings/env.ts";
+import { settingError } from "../../support/settings/setting-error.ts";
 
 /** Returns the environment with the binding of this object's class as `RAFT_NODE`. */
 export function withOwnBinding(id: DurableObjectId, env: Env): Env {
@@ -17,11 +18,29 @@ export function withOwnBinding(id: DurableObjectId, env: Env): Env {
   return own === undefined || own === given ? env : { ...env, RAFT_NODE: own as DurableObjectNamespace };
 }
 
-/** An id need not have its name, and can belong to a jurisdiction. But only its own namespace parses it. */
-export function hasId(namespace: DurableObjectNamespace, id: DurableObjectId): boolean {
-  try {
-    return namespace.idFromString(id.toString()).equals(id);
-  } catch {
-    return false;
-  }
+/**
+ * Returns the environment with the jurisdiction in which this object lies. After a change of `RAFT_JURISDICTION`, an
+ * alarm still wakes the nodes of the former one. By the setting, they would take the nodes of another group for their peers.
+ */
+export function inOwnJurisdiction(id: DurableObjectId, env: Env): Env {
+  const place = ownJurisdiction(id, env);
+  return place === env.RAFT_JURISDICTION ? env : { ...env, RAFT_JURISDICTION: place };
+}
+
+/** Returns an error if this object is not in the Worker's jurisdiction. */
+export function displacement(id: DurableObjectId, env: Env): Error | null {
+  const [place = "none", wanted = "none"] = [ownJurisdiction(id, env), jurisdictionOf(env)];
+  if (place === wanted) return null;
+  return settingError(
+    `RAFT_JURISDICTION is ${wanted} in the Worker that has the nodes, and ${place} in the caller. Give both the same setting`,
+  );
+}
+
+/** An id has its jurisdiction since 2026-03-26 (Cloudflare's changelog). One from an earlier alarm may have only its name. */
+function ownJurisdiction(id: DurableObjectId, env: Env): string | undefined {
+  const { name, jurisdiction } = id;
+  if (typeof jurisdiction === "string") return jurisdiction;
+  const wanted = jurisdictionOf(env);
+  if (wanted === undefined || typeof name !== "string") return undefined;
+  return inJurisdiction(env).RAFT_NODE.idFromName(name).equals(id) ? wanted : undefined;
 }

@@ -211,7 +211,7 @@ export class CallBudget {
     }
   }
 
-  /** Returns a namespace whose calls of `fetch` take slots of this budget. It has no other method than `getByName`. */
+  /** Returns a namespace whose calls of `fetch` take slots of this budget. It has only `getByName` and `jurisdiction`. */
   limit(namespace: DurableObjectNamespace): DurableObjectNamespace {
     const getByName = (name: string, options?: DurableObjectNamespaceGetDurableObjectOptions): object => ({
       fetch: (input: RequestInfo, given?: RequestInit) => {
@@ -221,8 +221,9 @@ export class CallBudget {
         return this.run(name, name === this.ownName ? () => this.callItself(send, init) : send, init?.signal, giveWay);
       },
     });
+    const jurisdiction = (name: DurableObjectJurisdiction): object => this.limit(namespace.jurisdiction(name));
     // A client knows the leaders by their namespace, so each one is wrapped once.
-    const limited = this.limited.get(namespace) ?? ({ getByName } as DurableObjectNamespace);
+    const limited = this.limited.get(namespace) ?? ({ getByName, jurisdiction } as DurableObjectNamespace);
     this.limited.set(namespace, limited).set(limited, limited);
     return limited;
   }

@@ -83,6 +83,15 @@ export function isNamespace(binding: unknown): binding is DurableObjectNamespace
   return (Object.getPrototypeOf(binding) as object | null)?.constructor.name === "DurableObjectNamespace";
 }
 
+/** An id need not have its name, and can belong to a jurisdiction. But only its own namespace parses it. */
+export function hasId(namespace: DurableObjectNamespace, id: DurableObjectId): boolean {
+  try {
+    return namespace.idFromString(id.toString()).equals(id);
+  } catch {
+    return false;
+  }
+}
+
 const idPattern = /^[A-Za-z0-9][A-Za-z0-9_.-]{0,63}$/;
 
 /**
@@ -267,6 +276,12 @@ export function inJurisdiction(given: Env): Env {
     if (/Jurisdiction restrictions are not \w+ in workerd/.test(String(error))) return env;
     throw settingError(`RAFT_JURISDICTION = ${JSON.stringify(name)} was refused by the platform: ${String(error)}`);
   }
+}
+
+/** The value of `RAFT_JURISDICTION`, unless the runtime has no jurisdictions. */
+export function jurisdictionOf(env: Env): string | undefined {
+  const name = env.RAFT_JURISDICTION;
+  return name === undefined || inJurisdiction(env).RAFT_JURISDICTION !== undefined ? undefined : name;
 }
 
 const positive = wholeNumber(1);

@@ -377,6 +377,10 @@ export const modes: Readonly<Record<string, readonly Mode[]>> = {
   ),
   "objects show": objectModes([table]),
   "objects backup": objectModes([]),
+  "objects accept-empty": [
+    { name: "with --all", when: has("--all"), uses: [...deployment, "--all", "--yes"], maxOperands: 1 },
+    ...objectModes(["--yes"]),
+  ],
   "objects restore": [
     {
       name: "with --all",
@@ -394,8 +398,8 @@ export const modes: Readonly<Record<string, readonly Mode[]>> = {
     {
       name: "--replicated",
       when: has("--replicated"),
-      uses: ["--replicated", "--regions", "--free", "--from", "--yes"],
-      hints: { "--jurisdiction": "A replicated object cannot be restricted to a jurisdiction." },
+      uses: ["--replicated", "--regions", "--jurisdiction", "--free", "--from", "--yes"],
+      oneOf: [["--regions", "--jurisdiction"]],
     },
     { uses: ["--regions", "--jurisdiction", "--free", "--from", "--yes"], oneOf: [["--regions", "--jurisdiction"]] },
   ],

@@ -1,6 +1,6 @@
 /** Reaches the Durable Objects in Cloudflare's Vitest plugin, where `durable-raft/testing` can't start a cluster. */
 
-import { hasId } from "../../node/base/own-binding.ts";
+import { hasId } from "../../support/settings/env.ts";
 
 /** What is used of the plugin's module `cloudflare:test`. */
 interface Plugin {

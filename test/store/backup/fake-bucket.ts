@@ -142,12 +142,15 @@ export class FakeBucket {
     for (const key of keys) this.requireUnlocked("delete", key);
   }
 
-  private list({ prefix = "", limit = Infinity, startAfter = "", cursor = startAfter }: R2ListOptions): object {
+  private list({ prefix = "", limit = Infinity, delimiter, ...from }: R2ListOptions): object {
+    const cursor = from.cursor ?? from.startAfter ?? "";
     const below = this.sorted.slice(this.positionOf(prefix), this.positionOf(`${prefix}\uFFFF`));
-    const keys = below.filter((key) => key > cursor);
+    const folderOf = (key: string): string => key.slice(0, key.indexOf(delimiter!, prefix.length) + 1) || key;
+    const keys = (delimiter === undefined ? below : [...new Set(below.map(folderOf))]).filter((key) => key > cursor);
     const page = keys.slice(0, Math.min(limit, this.pageKeys()));
-    const objects = page.map((key) => this.describe(key));
-    return { truncated: keys.length > page.length, cursor: page.at(-1) ?? cursor, objects };
+    const objects = page.flatMap((key) => this.describe(key) ?? []);
+    const delimitedPrefixes = page.filter((key) => !this.objects.has(key));
+    return { truncated: keys.length > page.length, cursor: page.at(-1) ?? cursor, objects, delimitedPrefixes };
   }
 
   private beginUpload(key: string, options: R2MultipartOptions): object {

@@ -72,6 +72,7 @@ const restSamples: Readonly<Record<string, readonly Operation[]>> = {
   closeSession: [rest("DELETE", "sessions/{session}", undefined, { before: [rest("POST", "sessions")] })],
   importKeys: [keyed("POST", "import", dump), keyed("POST", "import?if_absent=true", '{"key":"a","value":"1"}')],
   makeBackup: [],
+  acceptEmptyObjects: [],
   backUpObject: [],
   restoreObject: [],
   restore: [keyed("POST", "restore?into=copy", undefined, backup)],

@@ -149,6 +149,10 @@ export class Rooms extends World {
     );
   }
 
+  withEnv<Result>(work: (env: Env) => Promise<Result>): Promise<Result> {
+    return this.request(() => work(this.env));
+  }
+
   /** The first attempt of a caller with `movingFrom`. */
   sayIfMoved(name: string): Promise<void> {
     return this.request(() => {
@@ -216,6 +220,10 @@ export class Rooms extends World {
     this.env = { ...this.env, RAFT_MAINTENANCE: maintenance };
     this.variables["RAFT_MAINTENANCE"] = maintenance;
     this.updateObjects("immediate");
+  }
+
+  async acceptEmpty(query = "all=true"): Promise<void> {
+    await this.http(`objects/ROOM/accept-empty?${query}`, "POST");
   }
 
   restore(query: string): Promise<Body> {

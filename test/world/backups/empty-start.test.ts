@@ -3,7 +3,7 @@
 import { expect, test } from "vitest";
 import { FakeBucket } from "../../store/backup/fake-bucket.ts";
 import { Random } from "../../sim/random.ts";
-import { isLong } from "../../support/extent.ts";
+import { isLong, seeds } from "../../support/extent.ts";
 import { day, inProject, type Reply, type World } from "../world.ts";
 
 const groups = ["default", "shop"];
@@ -171,7 +171,7 @@ test.each(Object.keys(outages))(
   },
 );
 
-test.each(Object.keys(outages))("a store in use serves and creates groups while the bucket %s", async (kind) => {
+test.each(Object.keys(outages))("a store in use serves while the bucket %s, and a new group waits", async (kind) => {
   const calledKeys: string[] = [];
   const bucket = new FakeBucket((_, key) => calledKeys.push(key));
   await inProject({ vars: { ...byUse, RAFT_BACKUPS: bucket.binding } }, async (world) => {
@@ -182,9 +182,40 @@ test.each(Object.keys(outages))("a store in use serves and creates groups while 
     calledKeys.length = 0;
     for (const group of groups) expect((await world.ask("enam", "GET", `groups/${group}/kv/a`)).text).toBe("new");
     expect(calledKeys).toEqual([]);
+    const refusal = await put(world, "tenant");
+    expect(refusal.json).toMatchObject({ error: { code: "timeout", ambiguous: false } });
+    await follow(world, refusal, "accept-empty");
     expect((await put(world, "tenant")).status).toBe(201);
   });
 });
+
+test.each(seeds({ share: 3, all: 30 }))(
+  "a lost group never starts, and lists few pages of many backups, once (seed %i)",
+  async (seed) => {
+    const random = new Random(seed, "bucket");
+    const listed: string[] = [];
+    const bucket = new FakeBucket((method, key) => method === "list" && key.startsWith("lost/") && listed.push(key));
+    await inProject({ seed, vars: { ...byUse, RAFT_BACKUPS: bucket.binding } }, async (world) => {
+      await put(world, "default");
+      const [days, files] = [random.pick([1, 30, 400]), random.pick([1, 24])];
+      for (let at = 0; at < days * files; at += 1) {
+        const key = `lost/${20_260_000 + (at % days)}T000000Z/since-${at}.ndjson.gz`;
+        await bucket.binding.put(key, "", { customMetadata: { until: "7" } });
+      }
+      const [pageKeys, pageMs] = [random.pick([5, 100]), random.pick([0, 400, 4000])];
+      Object.assign(bucket, { pageKeys: () => pageKeys, delayMs: () => pageMs });
+      let reply = await put(world, "lost");
+      for (; codeOf(reply) === "timeout" && world.nowMs < 60_000;) reply = await put(world, "lost");
+      expect([codeOf(reply), listed.length <= 4]).toEqual(["awaits_restore", true]);
+      listed.length = 0;
+      for (let round = 0; round < 4; round += 1) {
+        expect(codeOf(await put(world, "lost"))).toBe("awaits_restore");
+        await world.sleep(random.pick([0, 30_000]));
+      }
+      expect(listed).toEqual([]);
+    });
+  },
+);
 
 test("use creates no plain group beside partitions, but an administrator can", () =>
   inProject({ vars: byUse }, async (world) => {

@@ -225,7 +225,7 @@ test("an object is listed and backed up once it has moved in, and keeps that bac
     expect([await stateAfter(4), await world.backUp()]).toEqual(["present", ["a"]]);
   }));
 
-test("an object that was called early in a new deployment names its earlier backup, which brings its former id back", async () => {
+test("an object that was accepted as empty in a new deployment names its earlier backup, which brings its former id back", async () => {
   const [bucket, Class] = [new Bucket(), replicate(PlainRoom)];
   await play(new Rooms(Class, { bucket }), async (world) => {
     await world.say("1", "a");
@@ -233,6 +233,7 @@ test("an object that was called early in a new deployment names its earlier back
   });
   await play(new Rooms(Class, { bucket, id: "second" }), async (world) => {
     await world.sleep(dayMs);
+    await world.acceptEmpty("name=a");
     await world.say("early", "a");
     await world.backUp();
     const { unrestored } = await world.restore("name=a");
@@ -320,6 +321,7 @@ describe("a move with backup and restore --all-groups", () => {
     });
     await play(new Rooms(Room, { bucket, id: "second" }), async (world) => {
       await world.sleep(dayMs);
+      await world.acceptEmpty("name=b");
       await world.say("early", "b");
       await world.backUp();
       const said = await world.raftctl("restore --all-groups --yes");
@@ -502,6 +504,7 @@ test("the later backups of a copy of the Worker are neither listed as objects no
   for (const [at, id] of ["first", "preview"].entries()) {
     await play(new Rooms(Room, { bucket, id }), async (world) => {
       await world.sleep(at * dayMs);
+      await world.acceptEmpty();
       await world.say(id, "a", id);
       await world.backUp();
     });

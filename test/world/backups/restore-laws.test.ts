@@ -182,6 +182,7 @@ test.each(refusalCases)(
     }
     await play(new Books(classOf(present), { bucket, id: "second" }), async (world) => {
       await world.sleep(60_000);
+      await world.acceptEmpty();
       if (state !== "unused") await world.book("a", (book) => book.run("INSERT INTO spare VALUES ('mine')"));
       await world.sleep(2000);
       await world.backUp();

@@ -48,6 +48,7 @@ const otherCommands = {
   ],
   "changes nodes or history, but no key": [
     "accept-empty",
+    "objects accept-empty",
     "members",
     "transfer",
     "recover",

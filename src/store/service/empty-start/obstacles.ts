@@ -3,10 +3,7 @@
  *
  * The bucket may have its backup. Or `default` or the system group may await a restore: the whole deployment is then
  * probably new, and a group without a backup may have had data too. Or its name may be that of partitions, which a
- * client has left out.
- *
- * Only `default` and the system group wait for a bucket that fails. Any other group then starts, so that new tenants
- * don't depend on R2.
+ * client has left out. Or it was created outside its jurisdiction.
  */
 
 import { parsePartition, partitionMark } from "../../../client/base/partition-name.ts";
@@ -21,12 +18,14 @@ import { listQuery } from "../../model/operations.ts";
 import { decodeAnswer, encodeQuery } from "../../model/query-codec.ts";
 import { internalPath, type NodeStatus, type Refusal } from "../../../node/protocol/calls.ts";
 import { readStatus } from "../../../node/protocol/read-status.ts";
-import { awaitUpTo } from "../../../support/time/time.ts";
-import { listBucket } from "../../../group/backups/bucket.ts";
+import { findOutside, type Visitor } from "../../../node/start/outside.ts";
+import { firstOf, type Obstacle, type Sources, silence } from "../../../node/start/start-check.ts";
+import { lastSavedMs } from "./last-saved.ts";
 
 export interface Surroundings {
   readonly env: Env;
   readonly group: string;
+  readonly visitor: Visitor;
   /**
    * Calls a near node of another group, without creating it. A query is a stale read. Returns null if the object has no
    * node or refuses, and undefined if it does not respond.
@@ -34,119 +33,121 @@ export interface Surroundings {
   askNeighbor(group: string, path: string, body?: Uint8Array): Promise<Uint8Array | null | undefined>;
 }
 
-export interface Clearance {
-  readonly obstacle: Refusal | null;
-  /** False if a source has not responded, or there is no bucket. */
-  readonly isCertain: boolean;
+/** A group that has not responded. It stops no other group, but a node then checks again after its restart. */
+type Unknown = "unknown";
+
+/** What a new group needs to know of `default` or the system group. */
+interface Other {
+  readonly finding: Obstacle | Unknown | null;
+  readonly acceptedMs?: number | undefined;
 }
 
-const clear: Clearance = { obstacle: null, isCertain: true };
-const unknown: Clearance = { obstacle: null, isCertain: false };
-const blocked = (obstacle: Refusal): Clearance => ({ obstacle, isCertain: true });
-
-/** The files with a backup's data, below its id. Ids sort by their time. */
-const backupFile = /^(\d{8}T\d{6}Z)\/[^/]+\.ndjson\.gz$/;
 const firstGroups = [systemGroup, defaultGroup];
-/** How long a listing of the bucket may take, if the group can start without it, and if it can't. */
-const listingMs = { optional: 3000, required: 20_000 };
 /** Long enough for the first election of a group. */
 const leaderTimeoutMs = 5000;
 
-export async function findObstacle(node: Surroundings): Promise<Clearance> {
-  const { env, group } = node;
-  const bucket = env.RAFT_BACKUPS;
-  const findings = await Promise.all([
-    bucket === undefined ? [unknown] : findLosses(node, bucket),
-    firstGroups.includes(group) ? clear : findPartitions(node),
-  ]).then((found) => found.flat());
-  return findings.find(({ obstacle }) => obstacle !== null) ?? (findings.includes(unknown) ? unknown : clear);
+export class StoreSources implements Sources {
+  readonly silence: Obstacle;
+  /** False if the last search has missed a response, or had no bucket. */
+  isCertain = false;
+  private readonly node: Surroundings;
+
+  constructor(node: Surroundings) {
+    this.node = node;
+    this.silence = bucketIsSilent(node.group);
+  }
+
+  async find(): Promise<Obstacle | null> {
+    const { env, group, visitor } = this.node;
+    const bucket = env.RAFT_BACKUPS;
+    const remedy = `To start without that data, or before a restore, run ${acceptance(group)} (POST /v1/groups/${group}/accept-empty).`;
+    const [losses, ...others] = await Promise.all([
+      bucket === undefined ? ["unknown" as const] : findLosses(this.node, (one) => savedIn(bucket, one)),
+      findOutside(visitor, `The group ${group}`, remedy),
+      firstGroups.includes(group) ? null : findPartitions(this.node),
+    ]);
+    const findings = [...losses, ...others];
+    this.isCertain = !findings.includes("unknown");
+    return firstOf(findings.filter((one) => one !== "unknown"));
+  }
+
+  /** Asks the same groups again, with the one backup that the search has found. */
+  async stands({ cause }: Obstacle): Promise<boolean> {
+    if (typeof cause !== "object") return true;
+    const saved: Saved = (group) => Promise.resolve(group === cause.group ? cause.savedMs : null);
+    return (await findLosses(this.node, saved)).some((one) => one !== "unknown" && one?.cause !== undefined);
+  }
+}
+
+/** Returns the time of a group's newest backup, null if it has none, and undefined if the bucket fails. */
+type Saved = (group: string) => Promise<number | null | undefined>;
+
+function savedIn(bucket: R2Bucket, group: string): ReturnType<Saved> {
+  return lastSavedMs(bucket, group).catch(() => undefined);
 }
 
 /** In the order in which an administrator restores the groups. */
-async function findLosses(node: Surroundings, bucket: R2Bucket): Promise<Clearance[]> {
+async function findLosses(node: Surroundings, saved: Saved): Promise<Other["finding"][]> {
   const { group } = node;
   const [system, main, savedMs] = await Promise.all([
-    group === systemGroup ? undefined : checkOther(node, bucket, systemGroup),
-    group === defaultGroup ? undefined : checkOther(node, bucket, defaultGroup),
-    lastSavedMs(bucket, group),
+    group === systemGroup ? undefined : checkOther(node, saved, systemGroup),
+    group === defaultGroup ? undefined : checkOther(node, saved, defaultGroup),
+    saved(group),
   ]);
-  const ownFinding = (): Clearance => {
-    if (savedMs === undefined) return firstGroups.includes(group) ? blocked(bucketIsSilent(group)) : unknown;
+  const ownFinding = (): Obstacle | null => {
+    if (savedMs === undefined) return bucketIsSilent(group);
     // Accepting an empty system group also gives up the groups that it listed.
     const givenUpMs = group === defaultGroup ? 0 : (system?.acceptedMs ?? 0);
-    return savedMs === null || savedMs < givenUpMs ? clear : blocked(awaitsRestore(group, group));
+    return savedMs === null || savedMs < givenUpMs ? null : awaitsRestore(group, savedMs, group);
   };
-  return [system?.finding ?? clear, ownFinding(), main?.finding ?? clear];
+  return [system?.finding ?? null, ownFinding(), main?.finding ?? null];
 }
 
 /** Checks whether `default` or the system group awaits a restore. If it has data, one call to a near node shows that. */
-async function checkOther(
-  node: Surroundings,
-  bucket: R2Bucket,
-  other: string,
-): Promise<{ readonly finding: Clearance; readonly acceptedMs?: number | undefined }> {
-  const open = ({ settings }: NodeStatus) => ({ finding: clear, acceptedMs: settings.marks?.acceptedMs });
+async function checkOther(node: Surroundings, saved: Saved, other: string): Promise<Other> {
+  const open = ({ settings }: NodeStatus): Other => ({ finding: null, acceptedMs: settings.marks?.acceptedMs });
   const answer = await node.askNeighbor(other, internalPath.status);
   const near = answer ? readStatus(answer) : undefined;
   if (near !== undefined && near.start === undefined) return open(near);
-  const savedMs = await lastSavedMs(bucket, other);
-  if (savedMs === null) return { finding: clear };
+  const savedMs = await saved(other);
+  if (savedMs === null) return { finding: null };
   // That node may lag, or the group may have moved to other nodes.
   const target = { ...deploymentTarget(node.env, other, leaderTimeoutMs), hasFewCalls: true };
   const { status } = (await new ClusterClient().leaderStatus(target).catch(() => undefined)) ?? {};
   if (status !== undefined && status.start === undefined) return open(status);
   // A group that is down is not known to be empty.
-  if (status === undefined && answer === undefined) return { finding: unknown };
-  if (savedMs === undefined) return { finding: blocked(bucketIsSilent(other)) };
-  return { finding: blocked(status === undefined ? isUnconfirmed(other) : awaitsRestore(other, node.group)) };
-}
-
-/**
- * The time of a group's newest backup. Null unless that is of a written group, and undefined if the bucket fails.
- * It uses the listing alone, so that a Worker without backups need not bundle `Archive`.
- */
-async function lastSavedMs(bucket: R2Bucket, group: string): Promise<number | null | undefined> {
-  const folder = `${group}/`;
-  const listed = listBucket(bucket, { prefix: folder, include: ["customMetadata"] }, Infinity).catch(() => undefined);
-  const objects = await awaitUpTo(listed, firstGroups.includes(group) ? listingMs.required : listingMs.optional);
-  if (objects === undefined) return undefined;
-  const idOf = ({ key }: R2Object): string | undefined => backupFile.exec(key.slice(folder.length))?.[1];
-  const newest = objects.map(idOf).findLast((id) => id !== undefined);
-  const files = newest === undefined ? [] : objects.filter((object) => idOf(object) === newest);
-  // A file whose metadata was lost in a copy of the bucket may have any revision.
-  const isWritten = files.some(
-    ({ customMetadata: of }) => Number(of?.["revision"] ?? of?.["until"] ?? of?.["at"]) !== 1,
-  );
-  const timeOf = ({ customMetadata, uploaded }: R2Object): number => Number(customMetadata?.["time"] ?? uploaded);
-  return isWritten ? files.reduce((lastMs, file) => Math.max(lastMs, timeOf(file)), 0) : null;
+  if (status === undefined && answer === undefined) return { finding: "unknown" };
+  // Without the bucket, only the acceptance of the called group lets it start.
+  if (savedMs === undefined) return { finding: bucketIsSilent(node.group) };
+  return { finding: status === undefined ? isUnconfirmed(other) : awaitsRestore(other, savedMs, node.group) };
 }
 
 /** Refuses a group that its use would create beside partitions of its name. */
-async function findPartitions(node: Surroundings): Promise<Clearance> {
+async function findPartitions(node: Surroundings): Promise<Obstacle | Unknown | null> {
   const { env, group } = node;
-  if (parsePartition(group) !== null || !readAccessSettings(env).createGroupsByUse) return clear;
+  if (parsePartition(group) !== null || !readAccessSettings(env).createGroupsByUse) return null;
   const query = listQuery({ prefix: directoryKey("present", group + partitionMark), limit: 1, keysOnly: true });
   const body = await node.askNeighbor(systemGroup, internalPath.query, encodeQuery(query));
-  if (body === undefined) return unknown;
+  if (body === undefined) return "unknown";
   const answer = body && decodeAnswer(body);
-  if (answer?.status !== "list" || answer.items.length === 0) return clear;
+  if (answer?.status !== "list" || answer.items.length === 0) return null;
   // That node may not know yet that an administrator has just created the group.
   const directory = new GroupDirectory(new ClusterClient(), { env, timeoutMs: leaderTimeoutMs });
   const listed = await directory.named("present", group, false).catch(() => undefined);
-  if (listed === undefined) return unknown;
+  if (listed === undefined) return "unknown";
   const [partition] = listed.flatMap((name) => parsePartition(name) ?? []);
-  if (partition === undefined || listed.includes(group)) return clear;
+  if (partition === undefined || listed.includes(group)) return null;
   const { count } = partition;
   const message =
     `There is no group ${group}, but there are ${count} partitions of that name. Pass \`partitions: ${count}\` to connect(), ` +
     `or name a partition, such as ${listed[0]}. To create a plain group beside them, run \`raftctl group put ${group}\`.`;
-  return blocked({ code: "group_not_found", message, ambiguous: false });
+  return { code: "group_not_found", message, ambiguous: false };
 }
 
 const acceptance = (group: string): string => `\`raftctl --group ${group} accept-empty\``;
 
 /** @param called the group that refuses the call */
-function awaitsRestore(lost: string, called: string): Refusal {
+function awaitsRestore(lost: string, savedMs: number, called: string): Obstacle {
   const cause = `The group ${lost} has started empty, but the bucket has its backup.`;
   const message = [
     lost === called ? cause : `${cause} Until that is settled, ${called} does not start empty either.`,
@@ -155,7 +156,7 @@ function awaitsRestore(lost: string, called: string): Refusal {
     `To start without its data, or before a restore from a file, run ${acceptance(lost)} (POST /v1/groups/${lost}/accept-empty).`,
     "If you have changed the Worker's name or RAFT_JURISDICTION, undo that instead.",
   ].join(" ");
-  return { code: "awaits_restore", message, ambiguous: false };
+  return { code: "awaits_restore", message, ambiguous: false, cause: { group: lost, savedMs } };
 }
 
 export function unfinishedRestore(group: string): Refusal {
@@ -165,14 +166,15 @@ export function unfinishedRestore(group: string): Refusal {
   return { code: "awaits_restore", message, ambiguous: false };
 }
 
-export function bucketIsSilent(group: string): Refusal {
-  const message =
+function bucketIsSilent(group: string): Obstacle {
+  return silence(
     `the group ${group} is empty, and the bucket has not responded, so it is unknown whether the group has a backup. ` +
-    `Retry the request. If the group is new, ${acceptance(group)} starts it without the bucket.`;
-  return { code: "held", message, ambiguous: false };
+      `Retry the request. If the group is new, ${acceptance(group)} (POST /v1/groups/${group}/accept-empty) starts it without the bucket.`,
+  );
 }
 
-function isUnconfirmed(group: string): Refusal {
-  const message = `a new group waits for the leader of ${group}, because that group may have started empty. Retry the request.`;
-  return { code: "held", message, ambiguous: false };
+function isUnconfirmed(group: string): Obstacle {
+  return silence(
+    `a new group waits for the leader of ${group}, because that group may have started empty. Retry the request.`,
+  );
 }

@@ -8,7 +8,7 @@
 import type { Command } from "commander";
 import type { ObjectBackup, ObjectChoice, ObjectRestoreResult, ObjectState } from "../../../client/index.ts";
 import { timeIn } from "../../shared/typed-time.ts";
-import { type Context, contextOf, parseCount, untilInterrupted } from "../context.ts";
+import { type Context, contextOf, parseCount, reportChange, untilInterrupted } from "../context.ts";
 import { futureProblem } from "../../../support/time/past-time.ts";
 import { CliError, exitCode, exitCodeOf, messageOf } from "../exit.ts";
 import { confirm } from "../input.ts";
@@ -72,6 +72,14 @@ export function addObjectsCommand(program: Command): void {
       );
   add("show", show).description("print the nodes, the size and the backups of an object");
   add("backup", backUp).description("save an object to the bucket");
+  objects
+    .command("accept-empty")
+    .description("let objects start without the data that they have in a backup or elsewhere")
+    .argument("<class>", classHelp)
+    .argument("[object]", "its name; --group selects an object that has none")
+    .option("--all", "every object of the class")
+    .option("-y, --yes", "do not ask")
+    .action(acceptEmpty);
   objects
     .command("restore")
     .description("replace the data of objects with a backup, by default the last one")
@@ -182,6 +190,27 @@ function activityOf({ state, health, quiescent, leader }: ObjectState): string {
   if (state !== "present") return state;
   if (health?.available === false) return "unavailable";
   return quiescent ? "idle" : `${leader ?? "no node"} leads`;
+}
+
+async function acceptEmpty(
+  className: string,
+  name: string | undefined,
+  flags: RestoreFlags,
+  command: Command,
+): Promise<void> {
+  const context = contextOf(command);
+  const objects = flags.all === true ? ({ all: true } as const) : targetOf(className, name, command).object;
+  if (flags.all === true) {
+    const place = `${className} at ${context.connection.settings.url}`;
+    await confirm(visible(`This lets each object of ${place} that has not been restored start empty.`), flags.yes);
+  }
+  const result = await context.connection.administer((admin) => admin.acceptEmptyObjects(className, objects));
+  const subject = result.group === null ? `Each object of ${className}` : `${className}/${name ?? result.group}`;
+  await reportChange(
+    context,
+    result,
+    `${subject} starts empty if it has no data here. Its backups stay in the bucket.`,
+  );
 }
 
 async function backUp({ connection, output, className, object, options }: Target): Promise<void> {

@@ -28,8 +28,8 @@ export const refusals: Readonly<Record<string, Refusal>> = {
         get().use("storage.onNextSessionRestoreBookmark", "a"),
     },
   },
-  "a `jurisdiction`": {
-    remedy: "Keep such objects plain",
+  "a `jurisdiction` other than the Worker's": {
+    remedy: "RAFT_JURISDICTION",
     attempts: {
       "DurableObjectNamespace.jurisdiction": ({ namespace }) => namespace.jurisdiction("eu"),
       "DurableObjectNamespaceNewUniqueIdOptions.jurisdiction": ({ namespace }) =>

@@ -117,6 +117,7 @@ const samples: Readonly<Record<string, Sample>> = {
   dump: { need: "deployment" },
   dumpBackup: { need: "deployment" },
   getObject: { need: "deployment" },
+  acceptEmptyObjects: { need: "deployment" },
   backUpObject: { need: "deployment" },
   restoreObject: { need: "deployment" },
   listTokens: { need: "deployment" },
