@@ -32,6 +32,10 @@ export function networkOver(
   const network = {
     // Backups and moves tell bindings apart by their ids.
     idFromName: (name: string) => namespace.idFromName(name),
+    jurisdiction: (name: DurableObjectJurisdiction) => networkOver(namespace.jurisdiction(name), carry),
+    // A visit outside the jurisdiction uses these two, and reaches no peer.
+    idFromString: (text: string) => namespace.idFromString(text),
+    get: (id: DurableObjectId, options?: Options) => namespace.get(id, options),
     getByName: (to: string, options?: Options) => ({
       fetch: (input: string | Request, given: RequestInit = {}) => {
         const url = typeof input === "string" ? input : input.url;

@@ -44,9 +44,34 @@ export async function emulate(project: Project, { network, clock = false }: Emul
   const build = (one: Project): Promise<Project> =>
     isWrapped(one)
       ? wrap(one, { network: network && one === hostOf(project), clock })
-      : compile(one, { entryPoints: [one.worker.entry] });
+      : compile(one, hasJurisdiction(one) ? { stdin: placedEntry(one) } : { entryPoints: [one.worker.entry] });
   const [main, others] = await Promise.all([build(project), Promise.all((project.others ?? []).map(build))]);
   return { ...main, others, files: [main, ...others].flatMap(({ files = [] }) => files) };
+}
+
+function hasJurisdiction({ worker }: Project): boolean {
+  return worker.variables?.["RAFT_JURISDICTION"] !== undefined;
+}
+
+/** It must be the first import of an entry module. */
+function placedImport(): string {
+  return `import { placed } from ${JSON.stringify(shippedModule("tools/emulator/jurisdictions"))};`;
+}
+
+/** The entry module of another Worker, which needs only the stand-in for jurisdictions. */
+function placedEntry(project: Project): { contents: string; resolveDir: string; sourcefile: string } {
+  const { path = packagePath } = project;
+  const main = JSON.stringify(resolve(path, project.worker.entry));
+  const classes = [...new Set(Object.values(classesOf(project)))].map(
+    (name, at) => `const Class${at} = placed(own.${name});\nexport { Class${at} as ${name} };`,
+  );
+  const contents = `${placedImport()}
+import * as own from ${main};
+export * from ${main};
+${classes.join("\n")}
+export default own.default;
+`;
+  return { contents, resolveDir: path, sourcefile: "local-cluster.js" };
 }
 
 async function wrap(project: Project, emulation: Emulation): Promise<Project> {
@@ -97,8 +122,9 @@ function entryOf(project: Project, path: string, { network, clock = false }: Emu
   const classes = Object.entries(bound).map(([binding, name]) => `${JSON.stringify(binding)}: own.${name}`);
   const worker = nodeClass === undefined || project.isShipped === true ? "own.default" : "withLocalStore(own.default)";
   const wrapped = (name: string, at: number): string =>
-    `const Class${at} = (${name === nodeClass} || isNodeClass(own.${name}) ? wrap : wrapOther)(own.${name});\nexport { Class${at} as ${name} };`;
-  return `import { isNodeClass, withLocalStore, wrapNode, wrapReplicatedClasses, wrapWorker } from ${wrappers};
+    `const Class${at} = placed((${name === nodeClass} || isNodeClass(own.${name}) ? wrap : wrapOther)(own.${name}));\nexport { Class${at} as ${name} };`;
+  return `${placedImport()}
+import { isNodeClass, withLocalStore, wrapNode, wrapReplicatedClasses, wrapWorker } from ${wrappers};
 ${clock ? clockPart() : "const wrap = wrapNode, wrapOther = (Class) => Class;"}
 import * as own from ${main};
 export { PlainObject as ${plainClass} } from ${wrappers};

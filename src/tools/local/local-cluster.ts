@@ -13,6 +13,7 @@ import type { Address } from "./control.ts";
 import { firstVariables } from "./first-variables.ts";
 import { type LocalWorker, startWorkers } from "./local-worker.ts";
 import { hostOf, type Project } from "./project.ts";
+import { keepsJurisdictions } from "./state-folder.ts";
 import { lockState } from "./state-lock.ts";
 
 export interface ClusterSettings {
@@ -81,10 +82,12 @@ export async function runCluster(project: Project, options: ClusterSettings): Pr
   checkNodeSettings(givenTo(host));
   const unlockState = lockState(statePath);
   const first = host.hasShippedConfiguration === true ? firstVariables(givenTo(host)) : {};
-  const variablesOf = (one: Project): Readonly<Record<string, unknown>> => ({
-    ...(one === host && first),
-    ...givenTo(one),
-  });
+  const isPlaced = keepsJurisdictions(statePath);
+  const variablesOf = (one: Project): Readonly<Record<string, unknown>> => {
+    const all = { ...(one === host && first), ...givenTo(one) };
+    const { RAFT_JURISDICTION: _, ...unplaced } = all;
+    return isPlaced ? all : unplaced;
+  };
   const worker: LocalWorker = { ...project.worker, port, variables: variablesOf(project) };
   const others = (project.others ?? []).map((other) => ({
     ...other.worker,

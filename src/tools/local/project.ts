@@ -117,15 +117,9 @@ export async function readProjects(
 async function readEither(file: string, environment: string | undefined): Promise<Project> {
   if (!file.endsWith(".ts")) return readProject(file, environment);
   const { worker, ...project } = await readCfProject(file, environment);
-  const variables = localVariables(worker.variables);
+  const { variables = {} } = worker;
   const members = readMembers(variables);
   return { ...project, path: dirname(file), worker: { ...worker, variables }, companions: [], members };
-}
-
-/** workerd refuses every use of a jurisdiction (2026-12). */
-function localVariables(given: Record<string, unknown> = {}): Record<string, unknown> {
-  const { RAFT_JURISDICTION: _, ...variables } = given;
-  return variables;
 }
 
 export function classesOf({ classes, worker }: Project): Readonly<Record<string, string>> {
@@ -175,8 +169,11 @@ export function readProject(file: string, environment?: string, path = dirname(f
     throw new Error(`${file} must have a name and a compatibility_date`);
   }
   // The bundle is one script, so it needs no rules for modules.
-  const { bindings = {}, modulesRules: _rules, ...rest } = workerOptions as Record<string, Record<string, unknown>>;
-  const variables = localVariables(bindings);
+  const {
+    bindings: variables = {},
+    modulesRules: _rules,
+    ...rest
+  } = workerOptions as Record<string, Record<string, unknown>>;
   const own = config.durable_objects.bindings.filter(({ script_name: script = name }) => script === name);
   const [configured] = loadTool("miniflare", path).convertV4MiniflareOptions({
     workers: [{ ...rest, name, modules: true, script: "" }],

@@ -1,11 +1,11 @@
 /** Manages the state folder of `npm start` without touching foreign files. */
 
-import { existsSync, mkdirSync, readdirSync, rmSync, statSync } from "node:fs";
+import { existsSync, mkdirSync, readdirSync, rmSync, statSync, writeFileSync } from "node:fs";
 import { dirname } from "node:path";
 import { lockName, lockState } from "./state-lock.ts";
 
 /** The content of a cluster's folder besides the lock, which is created first and stays. */
-const madeThere = ["do", "r2", "kv", "d1", "cache", "workflows", "members.json", "nodes.log"];
+const madeThere = ["do", "r2", "kv", "d1", "cache", "workflows", "members.json", "jurisdictions", "nodes.log"];
 
 /**
  * Creates the folder if it is missing. Throws an `Error` if that fails, or if the folder contains anything but a
@@ -32,6 +32,16 @@ export function forgetState(statePath: string): void {
   } finally {
     unlock();
   }
+}
+
+/**
+ * Whether the objects in this folder lie in their jurisdictions. 0.10.0 ran without `RAFT_JURISDICTION`, so a folder
+ * that it has begun keeps doing that.
+ */
+export function keepsJurisdictions(statePath: string): boolean {
+  const mark = `${statePath}/jurisdictions`;
+  if (!existsSync(`${statePath}/do`)) writeFileSync(mark, "");
+  return existsSync(mark);
 }
 
 /** Creates one folder at a time, because Node.js hangs on `recursive` where a file system refuses new folders. */

@@ -36,10 +36,12 @@ export interface Choices {
 /** @param only the template to use without asking the user */
 export async function choose(flags: InitFlags, output: Output, only?: Template): Promise<Choices> {
   const { replicated = false, regions, jurisdiction, yes = false, free: isFree = false } = flags;
-  if (jurisdiction !== undefined) return { template: "store", layout: jurisdictions[jurisdiction], isFree };
+  if (jurisdiction !== undefined) {
+    return { template: replicated ? "replicated" : "store", layout: jurisdictions[jurisdiction], isFree };
+  }
   const layout = regions === undefined ? undefined : parseLayout(regions);
   const template = replicated ? "replicated" : (only ?? (yes ? "store" : await askForTemplate(output)));
-  return { template, layout: layout ?? (yes ? presets.europe : await askForLayout(template, output)), isFree };
+  return { template, layout: layout ?? (yes ? presets.europe : await askForLayout(output)), isFree };
 }
 
 /** Asks whether to add an optional part. With `--yes` or without a terminal, the answer is no. */
@@ -59,8 +61,8 @@ function askForTemplate(output: Output): Promise<Template> {
   );
 }
 
-function askForLayout(template: Template, output: Output): Promise<Layout> {
-  const layouts: Record<string, Layout> = { ...presets, ...(template === "store" && jurisdictions) };
+function askForLayout(output: Output): Promise<Layout> {
+  const layouts: Record<string, Layout> = { ...presets, ...jurisdictions };
   const options = Object.entries(layouts).map(([name, layout]) => {
     const where = describeRegions(layout.regions) + (layout.jurisdiction === undefined ? "" : " (jurisdiction)");
     return { value: layout, cells: [name, where, describeLatency(layout), describeTolerance(layout)] };

@@ -8,7 +8,7 @@
 import type { Target } from "../../../group/base/target.ts";
 import { ClusterClient } from "../../../group/client/cluster-client.ts";
 import { askStatus } from "../../../group/administration/node-status.ts";
-import { nodesOf } from "../../../support/settings/env.ts";
+import { inJurisdiction } from "../../../support/settings/env.ts";
 import type { Node } from "../../../node/node.ts";
 import { type NodeStatus, objectName } from "../../../node/protocol/calls.ts";
 import { Deadline, pause } from "../../../support/time/time.ts";
@@ -91,7 +91,7 @@ export class Steering {
 
   /** Returns whether the node is waiting for a snapshot afterwards. */
   private async take(id: string, step: keyof typeof steps, operand = ""): Promise<boolean> {
-    const stub = nodesOf(this.target.env).getByName(objectName(this.target.group, id));
+    const stub = inJurisdiction(this.target.env).RAFT_NODE.getByName(objectName(this.target.group, id));
     const response = await stub.fetch(`${steeringAddress}/${step}/${operand}`).catch(() => null);
     return response?.ok === true && (await response.json<boolean>());
   }

@@ -13,7 +13,7 @@ import {
   type Env,
   isGroupName,
   localObjectBinding,
-  nodesOf,
+  inJurisdiction,
   readMembers,
   systemGroup,
 } from "../../../support/settings/env.ts";
@@ -141,7 +141,7 @@ async function setFault(call: Call): Promise<Response> {
   const object = objectName(isGroupName(name) ? name : await groupOf(name), node);
   const { fault = null } = (parseJson(new Uint8Array(await request.arrayBuffer())) ?? {}) as { fault?: string | null };
   if (fault !== null && !faults.includes(fault)) return new Response("Unknown fault.", { status: 400 });
-  const { RAFT_NODE: nodes } = groupEnvironmentOf(call);
+  const { RAFT_NODE: nodes } = inJurisdiction(groupEnvironmentOf(call));
   const id = nodes.idFromName(object).toString();
   const isOfOneClass = fault === "stopped" && new URL(request.url).searchParams.has("binding");
   stage.setFault(id, null);
@@ -164,7 +164,7 @@ function takeUsedGroups({ env, subject }: Call): Response {
   const used = [...stage.usedObjects].filter(([, { group }]) => group !== systemGroup && !isIndexGroup(group));
   stage.usedObjects.clear();
   const groups = nodeBindings(subject).flatMap((binding): UsedGroup[] => {
-    const nodes = nodesOf(groupEnvironment(Reflect.get(env, binding) as DurableObjectNamespace, env));
+    const nodes = inJurisdiction(groupEnvironment(Reflect.get(env, binding) as DurableObjectNamespace, env)).RAFT_NODE;
     const found = used.filter(([id, { group, node }]) => String(nodes.idFromName(objectName(group, node))) === id);
     return found.map(([, { group }]) => ({ binding, group, isObject: isReplicated(subject.classes[binding]) }));
   });
