@@ -31,13 +31,23 @@ groups:
         # The other metrics name up to 50 groups of a binding, the critical ones first.
         expr: |
           sum by (job, instance, binding) (
-            durable_raft_class_groups_failing{code!~"unconfirmed|node_down|node_lags|one_voter|two_voters"}
+            durable_raft_class_groups_failing{code!~"unconfirmed|node_down|node_lags|one_voter|two_voters|work_failing"}
           ) > 50
         for: 2m
         labels: { severity: critical }
         annotations:
           summary: More than 50 groups of {{ $labels.binding }} fail.
           description: Run `raftctl status --all`, which lists them.
+
+      - alert: DurableRaftWorkFails
+        # One alert for a binding, with the number of effects that wait.
+        expr: |
+          durable_raft_class_work{state="waiting"}
+            and on (job, instance, binding) sum by (job, instance, binding) (durable_raft_class_work) > 0
+        labels: { severity: warning }
+        annotations:
+          summary: Work of {{ $labels.binding }} has failed for five minutes or is set aside, and {{ $value }} effects wait behind it.
+          description: Run `raftctl work list {{ $labels.binding }}`, which prints the errors.
 
       - alert: DurableRaftStoreFull
         # A store with some space left refuses large writes.

@@ -130,7 +130,7 @@ export const outlines: readonly Outline[] = [
         setup: clientSetup,
         sections: {
           Administration: "RaftAdmin compact listLeases getLease request PageOptions",
-          "Status and health": "status health listRegisteredGroups RegisteredGroupPage ready metrics",
+          "Status and health": "status health listRegisteredGroups RegisteredGroupPage WorkSummary ready metrics",
           Groups: "listGroups getGroup putGroup deleteGroup",
           "Members and leadership":
             "listMembers addMember removeMember promoteMember demoteMember transferLeadership recover",
@@ -235,7 +235,7 @@ export const outlines: readonly Outline[] = [
           "Replicated classes": "replicate replicas Replicated Replicas Replica ReplicaNamespace ReplicaOptions",
           "Effects and connections": "Effect EffectResult FetchAnswer ConnectOptions Connection",
           "Administer and move objects":
-            "ObjectAdmin ObjectRestoreChoice movable Moving moveTables guardMove hasMoved movedTo",
+            "ObjectAdmin ClassAdmin ObjectRestoreChoice movable Moving moveTables guardMove hasMoved movedTo",
         },
       },
     ],

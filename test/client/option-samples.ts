@@ -157,7 +157,10 @@ const ofAdmin: Table<RaftAdmin> = {
   deleteGroup: [["old"], { ...write, epoch: 1 }],
   status: [[], call],
   health: [[], { ...call, fresh: true }],
-  listRegisteredGroups: [[], { ...call, after: "ROOM/a", limit: 1, failing: true }],
+  listRegisteredGroups: [
+    [],
+    { ...call, after: "ROOM/a", limit: 1, failing: true, failing_work: true, binding: "ROOM" },
+  ],
   ready: [[], call],
   metrics: [[], call],
   listMembers: [[], call],

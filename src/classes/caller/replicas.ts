@@ -29,6 +29,7 @@ import {
   sweep,
 } from "./moving.ts";
 import type { IfKnown, Wrapped, WrappedInstance } from "../replicate.ts";
+import { type ClassAdmin, classAdminOf } from "./class-admin.ts";
 import type { ReplicaOptions } from "./options.ts";
 import { type ReplicaConnections, stubOf } from "./stub.ts";
 import type { Pipelined, Whole } from "./stubbed.ts";
@@ -84,6 +85,8 @@ interface Binding {
 type Movable<Namespace> = Namespace & {
   /** Returns the same namespace, with the objects and ids of a `movable` class. Each object moves at its first call. */
   movingFrom(old: Binding): Namespace & Moving;
+  /** The operations on the class as a whole. */
+  readonly $admin: ClassAdmin;
 };
 
 /**
@@ -163,6 +166,10 @@ export function replicas(namespace: object, env: object = workerEnv): object {
       ifOwnJurisdiction(options?.jurisdiction, env, idFromName(uniqueName())),
     jurisdiction: (name?: string) => ifOwnJurisdiction(name, env, replicas(namespace as Binding, env)),
     movingFrom: (old: DurableObjectNamespace) => movingNamespace(binding(), real(old), env),
+    $admin: classAdminOf(
+      () => groupEnvironment(binding(), env),
+      (group) => stubOf(binding(), env, group, undefined, {}).$admin,
+    ),
   };
 }
 

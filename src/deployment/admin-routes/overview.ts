@@ -30,7 +30,9 @@ import { resource } from "../../store/http/routes/resource.ts";
 
 export const deploymentRoutes = [
   resource("/v1/deployment/health", { GET: { query: ["fresh"], handle: describeHealth } }),
-  resource("/v1/deployment/groups", { GET: { query: ["after", "limit", "failing"], handle: listGroups } }),
+  resource("/v1/deployment/groups", {
+    GET: { query: ["after", "limit", "binding", "failing", "failing_work"], handle: listGroups },
+  }),
   resource("/v1/deployment/metrics", { GET: scrapeAll }),
 ];
 
@@ -114,8 +116,9 @@ async function listGroups({ target, parameters }: GroupRequest): Promise<Respons
   requireOverview(target);
   const after = parameters.text("after");
   if (after !== undefined && !/^[^/]{1,256}\/[\w.-]{1,64}$/.test(after)) refuseParameter("after", cursorRule);
-  const page = { after, limit: pageLimit(parameters, maxPageGroups), onlyFaults: parameters.flag("failing") };
-  return jsonResponse(200, await listRegistered(target.env, page), undefined);
+  const page = { after, limit: pageLimit(parameters, maxPageGroups), binding: parameters.text("binding") };
+  const only = { onlyFaults: parameters.flag("failing"), onlyWork: parameters.flag("failing_work") };
+  return jsonResponse(200, await listRegistered(target.env, { ...page, ...only }), undefined);
 }
 
 function groupJson({ group, health, quiescent, leader, ageMs, nodes, backup, cost }: SurveyedGroup): object {

@@ -29,6 +29,7 @@ const levels = {
   awaits_restore: "critical",
   maintenance: "warning",
   restore_unfinished: "warning",
+  work_failing: "warning",
   calls_failed: "warning",
   unconfirmed: "warning",
   node_down: "warning",

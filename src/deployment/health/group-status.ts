@@ -8,6 +8,7 @@ import { emptyStartFindings } from "./empty-start.ts";
 import { type Finding, finding, halfRestored, healthOf } from "./findings.ts";
 import { groupStateOf, isHalfRestored } from "./group-state.ts";
 import { reportAfterMigration } from "./survey-steps.ts";
+import { workFindings } from "./failing-work.ts";
 import { findUnheardPeers } from "./unheard-peers.ts";
 import { type GroupReport, maxStatusMs } from "../../group/administration/node-status.ts";
 import { boundClasses } from "../lookup/classes.ts";
@@ -36,7 +37,8 @@ export async function describeGroup(
   // all callers.
   const cost = (target.access?.reads ?? null) === null ? costOf(usageOf(report.statuses), Date.now()) : null;
   const kind = report.newest?.status.kind ?? group.kind;
-  const health = healthOf(state, findings, target.members, unheard, { name, kind });
+  const ofWork = workFindings(report.newest?.status.failingWork, name);
+  const health = healthOf(state, [...findings, ...ofWork], target.members, unheard, { name, kind });
   return { report, body: { group: name, kind, ...state, health, backup, cost } };
 }
 

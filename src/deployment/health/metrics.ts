@@ -60,6 +60,11 @@ export function deploymentMetrics(
   const faults = classes.flatMap(({ binding, faults: all }) =>
     Object.entries(all).map(([code, count]): Sample => [{ binding, code }, count]),
   );
+  const work = classes.flatMap(({ binding, kind, work: sums }) => {
+    if (sums === undefined || kind !== "object") return [];
+    const states = { failing: sums.failing, set_aside: sums.setAside, waiting: sums.waiting };
+    return Object.entries(states).map(([state, count]): Sample => [{ binding, state }, count]);
+  });
   return mergeExpositions([
     ...gaugesOf(
       ofGroups,
@@ -68,6 +73,7 @@ export function deploymentMetrics(
     metricFamily("finding", "1 for each kind of problem that a group has, by code and level.", found),
     metricFamily("class_groups", "The known objects or state machines of a binding.", sizes),
     metricFamily("class_groups_failing", "Those of them that have a finding, by its code.", faults),
+    metricFamily("class_work", "The work of objects whose work has failed for five minutes, by its state.", work),
     metricFamily("node_up", "Whether the node answered when it was last asked.", up),
     metricFamily("node_info", "1 for the version that the node runs.", versions),
     metricFamily("http_requests_total", "Requests to the API, by group, status and token.", requests),

@@ -10,18 +10,18 @@ import type { GroupKind } from "../../node/protocol/calls.ts";
 import {
   type CheckResult,
   type Fault,
+  isWarningCode,
   type RegisteredGroup,
   type RegistrySummary,
   maxReportedTextLength,
   startSteps,
-  warningCodes,
 } from "../../node/protocol/registry.ts";
 import { formatDuration, plural } from "../../support/format.ts";
 import { Deadline } from "../../support/time/time.ts";
 import { groupTarget } from "../../group/base/target.ts";
 import { askMonitor, callMonitor } from "../../group/base/monitor.ts";
 import { ClusterClient } from "../../group/client/cluster-client.ts";
-import { type ReplicatedBinding, replicatedBindings } from "../lookup/bindings.ts";
+import { chosenBinding, type ReplicatedBinding, replicatedBindings } from "../lookup/bindings.ts";
 import {
   aged,
   type Finding,
@@ -35,11 +35,12 @@ import {
   startFailed,
   withFindings,
 } from "./findings.ts";
+import { workFindings, workJson } from "./failing-work.ts";
 import { groupStateOf, isHalfRestored } from "./group-state.ts";
 import { askGroups, type NodeSummary, reportAfterStart, summaryOf, type SurveyedGroup } from "./survey-steps.ts";
 import { findUnheardPeers } from "./unheard-peers.ts";
 
-export interface SurveyedClass {
+export interface SurveyedClass extends Pick<RegistrySummary, "work"> {
   readonly binding: string;
   readonly kind: GroupKind;
   readonly groups: number;
@@ -96,11 +97,11 @@ async function surveyClass(binding: ReplicatedBinding, deadline: Deadline, due: 
     return { group, reports: suspects.get(group)?.reports ?? 0, outcome };
   });
   const call = { kind: "summary", named: maxNamed, due: 0, results } as const;
-  const { kind, groups, faults, named } =
+  const { kind, groups, faults, work, named } =
     (results.length > 0 ? await askMonitor<RegistrySummary>(binding.env, call) : undefined) ?? first;
   const listed = named.map((one) => surveyed(binding, one));
   return {
-    classes: [{ binding: binding.name, kind, groups, faults }],
+    classes: [{ binding: binding.name, kind, groups, faults, ...(work && { work }) }],
     groups: listed,
     findings: unnamedFaults(binding, faults, listed),
     hasGaps: false,
@@ -157,16 +158,16 @@ async function check(
   const isKnown = found.findings.some(({ code }) => code === "start_failed");
   const health = isKnown || remembered.length === 0 ? found : withFindings({ ...found, available: false }, remembered);
   // Each idle group lacks a node while a region is down, and would not report its return.
-  const isWarning = (code: string): boolean =>
-    code === "node_down" ? fault.code === code : warningCodes.some((one) => one === code);
+  const isWarning = (code: string): boolean => (code === "node_down" ? fault.code === code : isWarningCode(code));
   const cause = health.findings.find(
     ({ code, level }) =>
       level === "critical" || isWarning(code) || (code === "store_nearly_full" && fault.code.startsWith("store_")),
   );
-  if (cause === undefined) return "well";
+  const work = report.newest === undefined ? fault.work : report.newest.status.failingWork;
+  if (cause === undefined && work === undefined) return "well";
   const { quiescent, leader } = state;
   const seen: Seen = { atMs: Date.now(), quiescent, leader, health, nodes: state.nodes.map(summaryOf) };
-  return { code: cause.code, seen };
+  return { code: cause?.code ?? "work_failing", seen, work };
 }
 
 /** A state machine that is bound as `RAFT_NODE` has the names of the store's groups. */
@@ -178,7 +179,8 @@ function surveyed(binding: ReplicatedBinding, { group, fault }: RegisteredGroup)
   const name = nameOf(binding, group);
   const { atMs, ...seen } = (fault?.seen as Seen | undefined) ?? unseen(name, fault);
   const ageMs = atMs === null ? null : Math.max(0, Date.now() - atMs);
-  const health = fault ? aged(seen.health, Date.now() - confirmedMsOf(fault), name) : seen.health;
+  const found = withFindings(seen.health, workFindings(fault?.work, name));
+  const health = fault ? aged(found, Date.now() - confirmedMsOf(fault), name) : found;
   return { group: name, binding: binding.name, ageMs, backup: null, cost: null, ...seen, health };
 }
 
@@ -203,7 +205,7 @@ const suspicions: Readonly<Partial<Record<string, string>>> = {
 function unseen(name: string, fault: Fault | undefined): Omit<Seen, "atMs"> & { readonly atMs: null } {
   const well: Health = { level: "ok", available: true, summary: "No call has failed.", findings: [] };
   const state = { atMs: null, quiescent: null, leader: null, nodes: [] };
-  if (fault === undefined) return { ...state, health: well };
+  if (fault === undefined || fault.code === "work_failing") return { ...state, health: well };
   const since = `It was first reported ${formatDuration(Math.max(0, Date.now() - fault.sinceMs))} ago.`;
   const advice = `${since} \`raftctl --group ${name} status\` asks its nodes.`;
   const found =
@@ -238,16 +240,25 @@ export interface ListedGroup {
   readonly available: boolean;
   /** The code of its first finding. */
   readonly code: string | null;
+  readonly work: object | null;
+}
+
+interface Choice {
+  /** The `next` of the previous page. */
+  readonly after?: string | undefined;
+  readonly limit: number;
+  readonly binding?: string | undefined;
+  readonly onlyFaults: boolean;
+  readonly onlyWork: boolean;
 }
 
 /**
  * Returns a page of the groups of all registries, and calls no group. `missing` has the bindings that it may lack.
  *
- * @param after the `next` of the previous page
  */
 export async function listRegistered(
   env: Env,
-  { after = "", limit, onlyFaults }: { readonly after?: string | undefined; limit: number; onlyFaults: boolean },
+  { after = "", limit, binding: chosen, onlyFaults, onlyWork }: Choice,
 ): Promise<{
   readonly groups: readonly ListedGroup[];
   readonly next: string | null;
@@ -255,18 +266,20 @@ export async function listRegistered(
 }> {
   const [lastBinding = "", lastGroup = ""] = after.split("/");
   const rows: { readonly binding: ReplicatedBinding; readonly one: RegisteredGroup }[] = [];
-  const { known, unsure } = await replicatedBindings(env);
+  const { known, unsure } = await (chosen === undefined ? replicatedBindings(env) : chosenBinding(env, chosen));
   const missing = [...unsure];
   for (const binding of known) {
     if (binding.name < lastBinding || rows.length > limit) continue;
-    const page = { after: binding.name === lastBinding ? lastGroup : "", limit: limit + 1 - rows.length, onlyFaults };
-    const found = await askMonitor<readonly RegisteredGroup[]>(binding.env, { kind: "groups", ...page });
+    const page = { after: binding.name === lastBinding ? lastGroup : "", limit: limit + 1 - rows.length };
+    const call = { kind: "groups", ...page, onlyFaults: onlyFaults || onlyWork, onlyWork } as const;
+    const found = await askMonitor<readonly RegisteredGroup[]>(binding.env, call);
     if (found === undefined) missing.push(binding.name);
     else rows.push(...found.map((one) => ({ binding, one })));
   }
   const groups = rows.slice(0, limit).map(({ binding, one }): ListedGroup => {
     const { group, health } = surveyed(binding, one);
-    return { group, level: health.level, available: health.available, code: health.findings[0]?.code ?? null };
+    const { level, available, findings } = health;
+    return { group, level, available, code: findings[0]?.code ?? null, work: workJson(one.fault?.work) };
   });
   const last = rows.length > limit ? rows[limit - 1] : undefined;
   return { groups, next: last === undefined ? null : `${last.binding.name}/${last.one.group}`, missing };

@@ -11,6 +11,7 @@ import { type GroupKind, objectName } from "../../node/protocol/calls.ts";
 import { monitorObject } from "../../node/protocol/monitor.ts";
 import type { ClassDescription } from "../../node/protocol/registry.ts";
 import { planInForce } from "../../group/backups/backup-plan.ts";
+import { ApiError } from "../../group/base/errors.ts";
 import { askMonitor } from "../../group/base/monitor.ts";
 import { maxStatusMs } from "../../group/administration/node-status.ts";
 import { boundClasses, classBindings, hasObjects, type ObjectClass } from "./classes.ts";
@@ -87,6 +88,16 @@ export async function replicatedBindings(env: Env): Promise<ReplicatedBindings> 
     known: known.toSorted((one, other) => (one.name < other.name ? -1 : 1)),
     unsure: bound.filter((_, at) => proofs[at] === undefined).map(({ name }) => name),
   };
+}
+
+/** Like `replicatedBindings`, for one binding that the caller has named. */
+export async function chosenBinding(env: Env, name: string): Promise<Omit<ReplicatedBindings, "hasStore">> {
+  const [, binding] = classBindings(env).find(([other]) => other === name) ?? [];
+  if (binding === undefined) throw new ApiError("not_found", `The Worker has no Durable Object binding ${name}.`);
+  const { known, unsure } = await replicatedBindings(env);
+  const own = { name, env: { ...env, RAFT_NODE: binding } };
+  const isKnown = known.some((one) => registryIdOf(one.env) === registryIdOf(own.env));
+  return { known: isKnown ? [own] : [], unsure: unsure.filter((other) => other === name) };
 }
 
 /** Returns for each binding whether it has replicated groups, or undefined if that is unknown. */

@@ -28,6 +28,12 @@ const forceParameter = {
 };
 
 const level = oneOf(...healthLevels);
+const work = nullable(
+  described(
+    objectOf({ failing: whole, set_aside: whole, waiting: whole, target: text, failing_since: text, error: text }),
+    "The numbers of an object's failing work, and the item that has failed for the longest time.",
+  ),
+);
 const finding = {
   code: oneOf(...findingCodes),
   level,
@@ -333,17 +339,19 @@ export function deploymentDescription(): ResourceDescription {
         query: {
           after: described(text, "`next` of the previous page."),
           limit: described(whole, "From 1 to 1,000. Default: 100."),
+          binding: described(text, "Lists only those of this binding."),
           failing: flag("`true` lists only those with a finding."),
+          failing_work: flag("`true` lists only the objects with work that is failing or set aside."),
         },
         answers: ok(
           "A page.",
           objectOf({
-            groups: listOf(objectOf({ group: text, level, available: boolean, code: nullable(text) })),
+            groups: listOf(objectOf({ group: text, level, available: boolean, code: nullable(text), work })),
             next: nullable(text),
             missing: described(listOf(text), "The bindings whose groups can't be listed now."),
           }),
         ),
-        errors: ["misconfigured"],
+        errors: ["not_found", "misconfigured"],
       },
       "GET /v1/deployment/health": {
         id: "describeDeployment",

@@ -9,6 +9,7 @@
 
 import { fullAt } from "../protocol/calls.ts";
 import { maxIdleAgeMs, type NodeUsage } from "../protocol/monitor.ts";
+import type { RegistryReport } from "../protocol/registry.ts";
 import type { AlarmTimer, MonotonicClock } from "../base/timers.ts";
 import type { StoreSize } from "../capacity/store-size.ts";
 import type { SqlNodeStorage } from "../storage/sql-storage.ts";
@@ -26,7 +27,7 @@ export interface MonitoringEnvironment {
   notifyMonitor?(): Promise<boolean>;
 }
 
-type MonitoredDriver = Pick<Driver, "raft" | "isActive" | "hasStarted">;
+type MonitoredDriver = Pick<Driver, "raft" | "isActive" | "hasStarted" | "turn">;
 
 /** A record of another format is ignored, so the counts begin again. */
 const format = 1;
@@ -39,6 +40,14 @@ interface StoredMonitoring {
    * notifies it.
    */
   readonly surveyedIndex?: number | undefined;
+  readonly owed?: OwedReport | undefined;
+}
+
+/** A fault that the registry of the group's class has missed. An idle group would have no other cause to repeat it. */
+interface OwedReport {
+  readonly report: RegistryReport;
+  readonly sinceMs: number;
+  readonly dueMs: number;
 }
 
 const retryMs = 30_000;
@@ -56,6 +65,7 @@ export class NodeMonitoring {
   private readonly driver: MonitoredDriver;
   private readonly environment: MonitoringEnvironment;
   private surveyedIndex: number | undefined;
+  private owed: OwedReport | undefined;
   private notifiedAtMs = Number.NEGATIVE_INFINITY;
   private savedAtMs = Date.now();
 
@@ -72,6 +82,7 @@ export class NodeMonitoring {
     this.driver = driver;
     this.environment = environment;
     this.surveyedIndex = stored?.surveyedIndex;
+    this.owed = stored?.owed;
     this.meter = new UsageMeter(stored?.usage ?? null, { incarnation, isAwake: quiescent === false }, () => ({
       rows: storage.rowsWritten + timer.armed,
       reads: metrics.observations("read_seconds"),
@@ -79,7 +90,8 @@ export class NodeMonitoring {
     }));
     storage.recordMonitoring = (isAwake) => {
       this.savedAtMs = Date.now();
-      const record: StoredMonitoring = { format, usage: this.meter.save(isAwake), surveyedIndex: this.surveyedIndex };
+      const { surveyedIndex, owed } = this;
+      const record: StoredMonitoring = { format, usage: this.meter.save(isAwake), surveyedIndex, owed };
       // The first record needs a new column, for which a full disk may have no space.
       return storage.monitoring === null && isFull(environment.storeSize()) ? null : JSON.stringify(record);
     };
@@ -97,6 +109,29 @@ export class NodeMonitoring {
     if (idle === null || idle.index === surveyedIndex) return Number.POSITIVE_INFINITY;
     if (this.environment.clock.nowMs() - idle.sinceMs >= maxIdleAgeMs) return Number.POSITIVE_INFINITY;
     return notifiedAtMs + Math.max(retryMs, pauseShare * (notifiedAtMs - idle.sinceMs));
+  }
+
+  get reportDeadlineMs(): number {
+    return this.owed === undefined ? Infinity : this.environment.clock.fromSystemMs(this.owed.dueMs);
+  }
+
+  /** @param report undefined if the registry needs no report any more */
+  oweReport(report: RegistryReport | undefined): void {
+    const { owed, driver, environment } = this;
+    if (!driver.isActive || (report === undefined && owed === undefined)) return;
+    const sinceMs = owed?.sinceMs ?? Date.now();
+    const pauseMs = Math.max(retryMs, pauseShare * (Date.now() - sinceMs));
+    this.owed = report && { report, sinceMs, dueMs: Date.now() + pauseMs };
+    // The turn sets the alarm.
+    driver.turn(environment.clock.nowMs(), () => environment.storage.saveMonitoring(this.idle() === null));
+  }
+
+  /** Returns the owed report if it is due, and plans the next attempt. */
+  takeDueReport(): RegistryReport | undefined {
+    if (this.environment.clock.nowMs() < this.reportDeadlineMs) return undefined;
+    const report = this.owed?.report;
+    this.oweReport(report);
+    return report;
   }
 
   /** Promises to notify the monitor of the next waking. Returns false unless the node is quiescent at this index, and owes no notice. */

@@ -4,7 +4,7 @@
  * A node can't know whether a caller has reported its group, for example while all nodes were down. So the leader
  * reports the first call that it serves in each instance and each term. That also registers the group, and needs no
  * stored state. A leader that has won an election, or has a warning, reports without a call. A node reports nothing
- * without an event of its own, so an idle group stays asleep.
+ * without an event of its own, so an idle group stays asleep, unless the registry has missed its fault.
  */
 
 import { almostFullAt } from "../protocol/calls.ts";
@@ -33,6 +33,7 @@ export class RegistryReporter {
   private last = { key: "", dueMs: 0 };
   private unsent: RegistryReport | null = null;
   private isSending = false;
+  private node: Node | undefined;
   private reported: RegistryReport | undefined;
   private isAwake = false;
   /** When the group last woke, or this node last followed another, by the node's clock. */
@@ -50,10 +51,15 @@ export class RegistryReporter {
    */
   observe(node: Node, hasServed: boolean): void {
     if (!node.driver.isActive) return;
+    this.node = node;
+    const owed = node.monitoring.takeDueReport();
     const report = faultOf(node) ?? this.servedReport(node, hasServed);
+    if (owed !== undefined) return this.report(report ?? owed);
     if (report === null) return;
+    // The figures of work change often, so they wait for the next repetition, or until the group is idle.
+    const work = "work" in report && report.work !== undefined && (!node.driver.raft.quiescent || report.work);
     // The first call of an instance often ends before its farthest peer has responded, which is no news.
-    const key = `${node.driver.raft.term} ${JSON.stringify({ ...report, missesVoter: undefined })}`;
+    const key = `${node.driver.raft.term} ${JSON.stringify({ ...report, work, missesVoter: undefined })}`;
     if (key !== this.last.key || (Date.now() >= this.last.dueMs && (hasServed || !isWell(report)))) {
       this.report(report, key);
     }
@@ -75,13 +81,14 @@ export class RegistryReporter {
     if (reached === startSteps.tables) return null;
     const heard = heardVoters(node);
     const isStillDown = heard !== "all" && this.reported?.state === "served" && this.reported.warning === "node_down";
-    const warning = isStillDown ? "node_down" : warningOf(node, this.wokeMs);
+    const { failingWork: work } = machine;
+    const warning = isStillDown ? "node_down" : (warningOf(node, this.wokeMs) ?? (work && "work_failing"));
     const hasNews = warning !== undefined || !isWell(this.reported) || node.events.causes.hasWon(raft.term);
     if (!hasServed && (!hasNews || heard === "minority")) return null;
     // A class drops its instance after some calls, which is no news.
     const step = Math.max(reached, this.reported?.state === "served" ? this.reported.step : 0);
     const { group } = node.stored.identity;
-    return { group, state: "served", step, kind: node.kind, warning, missesVoter: heard !== "all" };
+    return { group, state: "served", step, kind: node.kind, warning, work, missesVoter: heard !== "all" };
   }
 
   report(report: RegistryReport, key = ""): void {
@@ -98,6 +105,7 @@ export class RegistryReporter {
       const report = this.unsent;
       const hasFaults = await this.send(report);
       if (report !== this.unsent) continue;
+      this.node?.monitoring.oweReport(hasFaults === undefined && !isWell(report) ? report : undefined);
       if (hasFaults === false && report.state === "served") this.last.dueMs = Date.now() + renewalMs;
       // A timer keeps the object in memory. A health check can do without a lost success, but not without a lost fault.
       const pausesMs = isWell(report) ? reportPausesMs.slice(0, 1) : reportPausesMs;

@@ -6,11 +6,13 @@ import {
   type ClassDescription,
   confirmedForMs,
   type Fault,
+  isWarningCode,
   type RegisteredGroup,
   type RegistryCall,
   type RegistryReport,
   type RegistrySummary,
   warningCodes,
+  workFailsAfterMs,
 } from "../protocol/registry.ts";
 import type { Sql } from "../../support/sql/sql.ts";
 
@@ -21,7 +23,9 @@ const announcedPrefix = "class ";
 const maxWatched = 4;
 
 const isWarning = `fault ->> 'code' IN ('${warningCodes.join("', '")}')`;
-/** Takes the present time as `?1`. */
+// These conditions take the present time as `?1`.
+const hasOldWork = `fault ->> '$.work.sinceMs' <= ?1 - ${workFailsAfterMs}`;
+const isFault = `(fault ->> 'code' != 'work_failing' OR ${hasOldWork})`;
 const isUnconfirmed = `NOT ${isWarning} AND coalesce(fault ->> 'confirmedMs', 0) < ?1 - ${confirmedForMs}`;
 const oldestFirst = "fault ->> 'sinceMs', name";
 
@@ -53,12 +57,7 @@ export class RegistryStore {
         for (const result of call.results ?? []) this.checked(result);
         return this.summary(call.named, call.due);
       case "groups":
-        return this.select(
-          `SELECT name, json_remove(fault, '$.seen') AS fault FROM ${call.onlyFaults ? "registry_faults" : allGroups}
-            WHERE name > ? ORDER BY name LIMIT ?`,
-          call.after,
-          call.limit,
-        );
+        return this.page(call);
       default:
         return undefined;
     }
@@ -70,6 +69,17 @@ export class RegistryStore {
 
   announced(): void {
     this.setFact("announcedMs", Date.now());
+  }
+
+  private page({ after, limit, onlyFaults, onlyWork }: Extract<RegistryCall, { kind: "groups" }>): RegisteredGroup[] {
+    const chosen = onlyWork === true ? "fault -> 'work' IS NOT NULL" : isFault;
+    return this.select(
+      `SELECT name, json_remove(fault, '$.seen') AS fault
+        FROM ${onlyFaults ? `registry_faults WHERE ${chosen} AND` : `${allGroups} WHERE`} name > ?2 ORDER BY name LIMIT ?3`,
+      Date.now(),
+      after,
+      limit,
+    );
   }
 
   private describe(): ClassDescription {
@@ -86,15 +96,20 @@ export class RegistryStore {
     const isNew = this.sql.exec("INSERT OR IGNORE INTO registry_groups VALUES (?) RETURNING 1", group).toArray();
     if (isNew.length > 0) this.setFact("groups", this.fact("groups") + 1);
     const known = this.faultOf(group);
-    const common = { confirmedMs: Date.now(), reports: (known?.reports ?? 0) + 1 };
+    const common = { confirmedMs: Date.now(), reports: (known?.reports ?? 0) + 1, work: known?.work };
     if (report.state === "served") {
-      const { step, warning, missesVoter } = report;
+      const { step, warning, work, missesVoter } = report;
       const code = missesVoter === true && known?.code === "node_down" ? known.code : warning;
       if (step <= (known?.step ?? -1)) return;
       if (code === undefined) return this.endFault(group);
-      return this.setFault(group, { code, sinceMs: Date.now(), ...(known?.code === code && known), ...common });
+      return this.setFault(group, {
+        code,
+        sinceMs: known?.code === code ? known.sinceMs : Date.now(),
+        ...common,
+        work,
+      });
     }
-    const earlier = warningCodes.some((code) => code === known?.code) ? undefined : known;
+    const earlier = isWarningCode(known?.code) ? undefined : known;
     const sinceMs = earlier?.sinceMs ?? Date.now();
     if (report.state === "suspect") return this.setFault(group, { code: report.code, ...earlier, sinceMs, ...common });
     this.setFault(group, { code: report.state, step: report.step, text: report.text, sinceMs, ...common });
@@ -104,6 +119,8 @@ export class RegistryStore {
     const known = this.faultOf(group);
     if (known === undefined) return;
     this.sql.exec("UPDATE registry_faults SET checked_ms = ? WHERE name = ?", Date.now(), group);
+    // A leader's later report is newer than what the check has seen.
+    if (known.reports !== reports && isWarningCode(known.code)) return;
     if (typeof outcome === "object") this.setFault(group, { ...known, ...outcome, confirmedMs: Date.now() });
     if (known.reports !== reports) return;
     if (outcome === "deleted") this.remove(group);
@@ -113,18 +130,23 @@ export class RegistryStore {
   private summary(named: number, due: number): RegistrySummary {
     const counts = this.sql.exec<{ code: string; count: number }>(
       `SELECT iif(${isUnconfirmed}, 'unconfirmed', fault ->> 'code') AS code, count(*) AS count
-        FROM registry_faults GROUP BY 1`,
+        FROM registry_faults WHERE ${isFault} GROUP BY 1`,
       Date.now(),
     );
     const faults = Object.fromEntries(Array.from(counts, ({ code, count }) => [code, count]));
     const urgentFirst = `${isUnconfirmed}, ${isWarning}, ${oldestFirst}`;
-    const unwell = this.select(`SELECT * FROM registry_faults ORDER BY ${urgentFirst} LIMIT ?2`, Date.now(), named);
-    const others = `SELECT * FROM ${allGroups} WHERE fault IS NULL ORDER BY name LIMIT ?`;
+    const faulty = `SELECT * FROM registry_faults WHERE ${isFault} ORDER BY ${urgentFirst} LIMIT ?2`;
+    const unwell = this.select(faulty, Date.now(), named);
+    const sums = ["failing", "setAside", "waiting"].map((name) => `total(fault ->> '$.work.${name}') AS ${name}`);
+    const ofWork = `SELECT ${sums.join()} FROM registry_faults WHERE ${hasOldWork}`;
+    const [work] = this.sql.exec<Record<"failing" | "setAside" | "waiting", number>>(ofWork, Date.now()).toArray();
+    const others = `SELECT * FROM ${allGroups} WHERE fault IS NULL OR NOT ${isFault} ORDER BY name LIMIT ?2`;
     return {
       kind: this.kind,
       groups: this.fact("groups"),
       faults,
-      named: [...unwell, ...this.select(others, named - unwell.length)],
+      ...(work && { work }),
+      named: [...unwell, ...this.select(others, Date.now(), named - unwell.length)],
       due: due === 0 ? [] : this.due(due),
     };
   }
@@ -133,7 +155,7 @@ export class RegistryStore {
     const watched = `SELECT name FROM registry_faults WHERE checked_ms > 0 AND NOT ${isWarning}
       ORDER BY ${oldestFirst} LIMIT ${maxWatched}`;
     const order = `name NOT IN (${watched}), checked_ms, ${isWarning}, ${oldestFirst}`;
-    return this.select(`SELECT * FROM registry_faults ORDER BY ${order} LIMIT ?`, count);
+    return this.select(`SELECT * FROM registry_faults WHERE ${isFault} ORDER BY ${order} LIMIT ?2`, Date.now(), count);
   }
 
   private select(statement: string, ...values: (string | number)[]): RegisteredGroup[] {

@@ -7,6 +7,7 @@
  */
 
 import type { GroupKind } from "./calls.ts";
+import type { FailingWork } from "./work.ts";
 
 /** How far the code of a replicated class has come since its node started. */
 export const startSteps = { tables: 0, instance: 1, running: 2 } as const;
@@ -23,8 +24,11 @@ export const reportTimeoutMs = 2000;
 export const confirmedForMs = 60_000;
 
 /** The findings of a group that serves all the same. A call that succeeds does not end them. */
-export const warningCodes = ["node_down", "node_lags", "one_voter", "two_voters"] as const;
+export const warningCodes = ["node_down", "node_lags", "one_voter", "two_voters", "work_failing"] as const;
 export type WarningCode = (typeof warningCodes)[number];
+export const isWarningCode = (code: string | undefined): boolean => warningCodes.some((one) => one === code);
+/** Failing work is reported at once, because its object may then be idle. It is a fault only after this time. */
+export const workFailsAfterMs = 300_000;
 
 export type FaultCode =
   | "start_failed"
@@ -42,6 +46,7 @@ export type RegistryReport = { readonly group: string } & (
       readonly step: number;
       readonly kind: GroupKind;
       readonly warning?: WarningCode | undefined;
+      readonly work?: FailingWork | undefined;
       /** The leader has not heard each voter lately, so this report does not end `node_down`. */
       readonly missesVoter?: boolean;
     }
@@ -63,6 +68,8 @@ export interface Fault {
   /** For a class that does not start, the step and its exception. */
   readonly step?: number;
   readonly text?: string;
+  /** Kept beside any other fault. */
+  readonly work?: FailingWork | undefined;
   /** What the last check has found at the nodes. The registry does not interpret it. */
   readonly seen?: unknown;
 }
@@ -77,6 +84,8 @@ export interface RegistrySummary {
   readonly groups: number;
   /** The number of groups with a fault, by its code. An old fault that is no warning counts as `unconfirmed`. */
   readonly faults: Readonly<Record<string, number>>;
+  /** The sums over the groups whose work has failed for `workFailsAfterMs`. Missing in release 0.10.0. */
+  readonly work?: Pick<FailingWork, "failing" | "setAside" | "waiting">;
   /** Those with a fault, the urgent and old ones first, and then others by name. */
   readonly named: readonly RegisteredGroup[];
   /** The groups whose nodes a check should ask. */
@@ -92,7 +101,7 @@ export interface ClassDescription {
 export interface CheckResult {
   readonly group: string;
   readonly reports: number;
-  readonly outcome: "well" | "deleted" | { readonly code: string; readonly seen: unknown };
+  readonly outcome: "well" | "deleted" | Pick<Fault, "code" | "seen" | "work">;
 }
 
 export type RegistryCall =
@@ -110,4 +119,10 @@ export type RegistryCall =
       readonly results?: readonly CheckResult[];
     }
   /** Returns `RegisteredGroup`s by name, without `seen`. */
-  | { readonly kind: "groups"; readonly after: string; readonly limit: number; readonly onlyFaults: boolean };
+  | {
+      readonly kind: "groups";
+      readonly after: string;
+      readonly limit: number;
+      readonly onlyFaults: boolean;
+      readonly onlyWork?: boolean;
+    };

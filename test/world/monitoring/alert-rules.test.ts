@@ -176,7 +176,8 @@ test("each finding has a rule and is documented, and the rules name no other", (
     codes.split("|"),
   );
   // `durable_raft_group_available` covers these two, and its alert lasts when one follows the other.
-  expect([...new Set(named), "no_leader", "no_majority"].toSorted()).toEqual(findingCodes.toSorted());
+  // `durable_raft_class_work` covers the third.
+  expect([...new Set(named), "no_leader", "no_majority", "work_failing"].toSorted()).toEqual(findingCodes.toSorted());
   const page = readFileSync(join(projectPath, "docs/operate/monitoring.md"), "utf8");
   expect(findingCodes.filter((code) => !page.includes(`\`${code}\``))).toEqual([]);
 });

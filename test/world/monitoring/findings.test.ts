@@ -80,7 +80,7 @@ const swap = { changes: [{ promote: "n4" }, { remove: "n3" }] };
 type Scene = readonly [cause: (world: World) => unknown, writesMs?: number];
 
 /** registry.test.ts and truth.test.ts stage these, with objects and state machines. */
-const otherCodes = ["start_failed", "calls_failed", "unconfirmed"] as const;
+const otherCodes = ["start_failed", "calls_failed", "unconfirmed", "work_failing"] as const;
 type StoreCode = Exclude<FindingCode, (typeof otherCodes)[number]>;
 const storeCodes = findingCodes.filter((code): code is StoreCode => !otherCodes.some((other) => other === code));
 

@@ -2,10 +2,11 @@
 
 import { expect, test, vi } from "vitest";
 import type { GroupState } from "../../../src/client/index.ts";
+import { replicas } from "../../../src/index.ts";
 import { Random } from "../../sim/random.ts";
 import { isLong } from "../../support/extent.ts";
-import { minute, play } from "../world.ts";
-import { Books, type Kind } from "./books.ts";
+import { hour, minute, play } from "../world.ts";
+import { Books, type Kind, registry } from "./books.ts";
 
 const ids = ["n1", "n2", "n3"];
 const vars = {
@@ -48,6 +49,25 @@ interface Fault {
   /** Returns the cure, which makes no call of the application unless it needs one. */
   begin(story: Story, book: string): Promise<() => unknown>;
 }
+
+const failingWork = (work: string): Fault => ({
+  code: "work_failing",
+  kinds: ["object"],
+  showsMs: 5 * minute + 10_000,
+  async begin(story, book) {
+    story.receiver = 503;
+    story.release("failing work");
+    expect(await story.place(book, work)).toBe(true);
+    await story.sleep(4 * minute);
+    expect(await story.findings()).toEqual([]);
+    return async () => {
+      story.receiver = 200;
+      story.release("sound");
+      // The next attempt is the cure.
+      await story.sleep(hour);
+    };
+  },
+});
 
 const faults: Readonly<Record<string, Fault>> = {
   "two nodes are down": {
@@ -104,6 +124,9 @@ const faults: Readonly<Record<string, Fault>> = {
       };
     },
   },
+  "a scheduled method throws": failingWork("schedule"),
+  "the alarm throws": failingWork("alarm"),
+  "the receiver of an effect is down": failingWork("effect"),
 };
 
 const seeds = isLong ? [1, 2, 3, 4, 5, 6] : [1];
@@ -195,4 +218,40 @@ test("after an outage of all regions, findings are warnings that say their age, 
       expect(await story.findings()).toContain(`${lost} no_majority`);
     }
     expect(await story.findings()).toEqual([`${lost} no_majority`]);
+  }));
+
+test("health, metrics and lists name failing work with what waits behind it, also after the registry was down", () =>
+  play(new Story("object", { vars }), async (story) => {
+    const fetch = async (): Promise<Response> => new Response("", { status: story.receiver });
+    using _ = vi.spyOn(globalThis, "fetch").mockImplementation(fetch);
+    story.stop(registry);
+    // The receiver rejects this effect, so its object has no timer left.
+    story.receiver = 400;
+    await story.place("a", "effect");
+    await story.sleep(3 * hour);
+    story.heal();
+    story.receiver = 503;
+    for (const text of ["effect", "effect", "effect"]) await story.place("b", text);
+    await story.place("c");
+    await story.sleep(hour);
+    story.callees.length = 0;
+    const { groups } = await story.list("?failing_work=true&binding=BOOK");
+    const library = await story.request((env, books) => replicas(books, env).$admin.listFailingWork({ limit: 1 }));
+    expect(story.callees).toEqual([registry, registry]);
+    expect(groups).toMatchObject([
+      { group: "BOOK/a", code: "work_failing", work: { failing: 0, set_aside: 1, waiting: 0 } },
+      { group: "BOOK/b", work: { failing: 1, set_aside: 0, waiting: 2, target: "fetch https://pay.invalid" } },
+    ]);
+    expect(library).toMatchObject({ objects: [{ group: "a", setAside: 1 }], next: "a" });
+    expect((await story.health()).findings.find(({ group }) => group === "BOOK/b")?.text).toMatch(
+      /pay\.invalid.*503.* 2 effects wait/,
+    );
+    const { text } = await story.get("/v1/deployment/metrics");
+    expect(text).toContain('durable_raft_class_work{binding="BOOK",state="waiting"} 2');
+    expect(text).toContain('durable_raft_class_work{binding="BOOK",state="set_aside"} 1');
+    const cancelled = story.request((env, books) => replicas(books, env).$admin.workOf("a").cancelWork({ all: true }));
+    expect(await cancelled).toEqual({ count: 1 });
+    await story.sleep(50_000);
+    expect((await story.list("?failing_work=true")).groups).toMatchObject([{ group: "BOOK/b" }]);
+    expect((await story.get("/v1/deployment/groups?binding=BOK")).status).toBe(404);
   }));

@@ -141,13 +141,14 @@ export async function inLanes<Item>(
   items: readonly Item[],
   work: (item: Item, index: number) => Promise<void>,
   task = "groups",
+  concurrent = concurrentGroups,
 ): Promise<void> {
   // The restore of each group listens for signals, which Node would report as a leak.
   process.setMaxListeners(0);
   const progress = new Progress(task, items.length);
   const waiting = [...items.entries()];
   let done = 0;
-  const lanes = Array.from({ length: concurrentGroups }, async () => {
+  const lanes = Array.from({ length: concurrent }, async () => {
     for (let next = waiting.shift(); next !== undefined; next = waiting.shift()) {
       await work(next[1], next[0]);
       progress.update((done += 1));

@@ -7,6 +7,7 @@ import { contextOf, parseCount } from "../context.ts";
 import { CliError, exitCode } from "../exit.ts";
 import { confirm } from "../input.ts";
 import { visible } from "../terminal/visible.ts";
+import { inObjects, type Objects, objectsOf } from "./work-objects.ts";
 
 interface ListFlags {
   readonly failing?: boolean;
@@ -25,14 +26,9 @@ interface SteerFlags {
   readonly yes?: boolean;
 }
 
-/** The objects that a command is about, by names such as `EVENT/gig`. */
-interface Objects {
-  readonly groups: readonly string[];
-  /** Whether the operator has named only their class. */
-  readonly isClass: boolean;
-}
-
 const maxPageItems = 1000;
+/** How many items the list of a class has of each object, unless it lists all. */
+const classItems = 10;
 const targetHelp = "as the list prints it, such as 'fetch https://pay.example.com'";
 
 export function addWorkCommand(program: Command): void {
@@ -46,7 +42,7 @@ export function addWorkCommand(program: Command): void {
     work
       .command(name, { isDefault: name === "list" })
       .argument("[class]", "the name of its binding, such as EVENT")
-      .argument("[object]", "its name; --group EVENT/gig selects it too")
+      .argument("[object]", "its name, or --group EVENT/gig; default: all with failing work")
       .action(async (className: string | undefined, object: string | undefined, flags: Flags, command: Command) => {
         await action(await objectsOf(command, className, object), flags, command);
       });
@@ -56,7 +52,7 @@ export function addWorkCommand(program: Command): void {
     .option("--target <target>", targetHelp)
     .option("--id <id>", "only this item")
     .option("--details", "also print URLs, headers, bodies and arguments")
-    .option("--limit <count>", "at most this many items (default: 100, 0 for all)", parseCount)
+    .option("--limit <count>", "at most this many items, or objects of a class (default: 100, 0 for all)", parseCount)
     .option("--after <cursor>", "continue a list that was cut short");
   const addSteering = (action: "retry" | "cancel"): Command =>
     add<SteerFlags>(action, (...given) => steer(action, ...given))
@@ -70,35 +66,47 @@ export function addWorkCommand(program: Command): void {
     .option("-y, --yes", "do not ask");
 }
 
-function objectsOf(command: Command, className: string | undefined, object: string | undefined): Promise<Objects> {
-  const named = object === undefined ? undefined : `${className}/${object}`;
-  const group = className === undefined ? contextOf(command).connection.group : (named ?? className);
-  if (group?.includes("/") === true) return Promise.resolve({ groups: [group], isClass: false });
-  throw new CliError("Name a class and an object.", exitCode.usage, "`raftctl status --all` lists the objects.");
-}
-
-async function list({ groups, isClass }: Objects, flags: ListFlags, command: Command): Promise<void> {
-  const { limit = 100, after: first, ...filter } = flags;
+async function list({ groups: all, isClass }: Objects, flags: ListFlags, command: Command): Promise<void> {
+  const { limit: given = 100, after: first, ...others } = flags;
   const { output } = contextOf(command);
-  const rows: string[][] = [];
-  for (const group of groups) {
+  const limit = given === 0 ? Infinity : given;
+  const filter = isClass ? { ...others, failing: true } : others;
+  const rest = isClass ? all.filter((group) => group > (first ?? "")) : all;
+  const groups = rest.slice(0, limit);
+  const lists: WorkEntry[][] = [];
+  const failure = await inObjects(command, { groups, isClass }, async (group, index) => {
     const { connection } = contextOf(command, group);
-    let [after, remaining] = [first, limit === 0 ? Infinity : limit];
+    let [after, remaining] = isClass ? [undefined, given === 0 ? limit : classItems] : [first, limit];
+    const found: WorkEntry[] = [];
+    lists[index] = found;
     do {
       const options = { ...filter, after, limit: Math.min(remaining, maxPageItems) };
       const { items, next } = await connection.administer((admin) => admin.listWork(options));
-      for (const item of items) {
-        if (output.isJson) await output.json({ group, ...item });
-        else rows.push([...(isClass ? [group] : []), ...rowOf(item), ...(filter.details ? [item.details ?? "–"] : [])]);
-      }
+      found.push(...items);
       [after, remaining] = [next ?? undefined, remaining - items.length];
     } while (after !== undefined && remaining > 0);
-    if (after !== undefined) output.note(`The list of ${visible(group)} continues with --after=${after}`);
+    if (after === undefined) return;
+    output.note(
+      visible(isClass ? `${group} has more: name it for the rest.` : `The list continues with --after=${after}`),
+    );
+  });
+  const items = groups.flatMap((group, index) => (lists[index] ?? []).map((item) => ({ group, ...item })));
+  if (output.isJson) for (const item of items) await output.json(item);
+  else if (items.length > 0) {
+    const columns = ["ID", "TARGET", "LANE", "STATE", "AGE", "ATTEMPTS", "NEXT", "BEHIND", "LAST ERROR"];
+    const row = (object: string, cells: string[], details: string): string[] => [
+      ...(isClass ? [object] : []),
+      ...cells,
+      ...(filter.details ? [details] : []),
+    ];
+    const rows = items.map((item) => row(item.group, rowOf(item), item.details ?? "–"));
+    await output.table([row("OBJECT", columns, "DETAILS"), ...rows]);
+  } else if (failure === undefined) output.note(filter.failing ? "No work is failing." : "No work is pending.");
+  if (groups.length < rest.length) {
+    const more = plural(rest.length - groups.length, "more object");
+    output.note(visible(`The list continues for ${more} with --after=${groups.at(-1)}`));
   }
-  if (output.isJson) return;
-  if (rows.length === 0) return output.note(filter.failing ? "No work is failing." : "No work is pending.");
-  const columns = ["ID", "TARGET", "LANE", "STATE", "AGE", "ATTEMPTS", "NEXT", "BEHIND", "LAST ERROR"];
-  await output.table([[...(isClass ? ["OBJECT"] : []), ...columns, ...(filter.details ? ["DETAILS"] : [])], ...rows]);
+  if (failure !== undefined) throw failure;
 }
 
 function rowOf({ id, target, lane, state, since, attempts, next_attempt: next, behind, error }: WorkEntry): string[] {
@@ -118,7 +126,7 @@ function rowOf({ id, target, lane, state, since, attempts, next_attempt: next, b
 
 async function steer(
   action: "retry" | "cancel",
-  { groups }: Objects,
+  { groups, isClass }: Objects,
   flags: SteerFlags,
   command: Command,
 ): Promise<void> {
@@ -131,18 +139,21 @@ async function steer(
       "`raftctl work list` prints it.",
     );
   }
+  // Schedules of different objects have the same ids, and the registry knows only the objects whose work fails.
+  if (isClass && (id !== undefined || pending === true)) {
+    throw new CliError(`${id === undefined ? "--pending" : "--id"} needs the name of an object.`, exitCode.usage);
+  }
+  if (groups.length === 0) return contextOf(command).output.note("No work is failing.");
   if (action === "cancel" && id === undefined) {
     const which = `all ${pending ? "" : "failing "}work${target === undefined ? "" : ` for ${target}`}`;
     const place = groups.length === 1 ? groups.join() : plural(groups.length, "object");
     await confirm(visible(`This cancels ${which} of ${place}.`), yes);
   }
-  for (const group of groups) {
+  const failure = await inObjects(command, { groups, isClass }, async (group) => {
     const { connection, output } = contextOf(command, group);
     const result = await connection.administer((admin) => admin[`${action}Work`](selection));
-    if (output.isJson) await output.json(result);
-    else
-      await output.line(
-        `${visible(group)}: ${plural(result.count, "item")} ${action === "retry" ? "retried" : "cancelled"}`,
-      );
-  }
+    const done = `${plural(result.count, "item")} ${action === "retry" ? "retried" : "cancelled"}`;
+    await (output.isJson ? output.json(result) : output.line(`${visible(group)}: ${done}`));
+  });
+  if (failure !== undefined) throw failure;
 }

@@ -1,0 +1,31 @@
+/** Describes an object's failing effects, schedules and alarm for its operator. */
+
+import { withPeriod } from "../../group/base/errors.ts";
+import { commandFor } from "../../group/base/group-name.ts";
+import { workFailsAfterMs } from "../../node/protocol/registry.ts";
+import type { FailingWork } from "../../node/protocol/work.ts";
+import { formatDuration, plural } from "../../support/format.ts";
+import { type Finding, finding } from "./findings.ts";
+
+export function workFindings(work: FailingWork | undefined, group: string): Finding[] {
+  const forMs = Date.now() - (work?.sinceMs ?? Infinity);
+  if (work === undefined || forMs < workFailsAfterMs) return [];
+  const { failing, setAside, waiting, kind, target, error } = work;
+  const subject = { effect: `An effect for ${target}`, schedule: `The scheduled ${target}`, alarm: "The alarm" }[kind];
+  const counts = [
+    ...(failing > 0 ? [`${plural(failing, "item is", "items are")} being retried.`] : []),
+    ...(waiting > 0
+      ? [`${plural(waiting, "effect waits", "effects wait")} behind ${failing > 1 ? "them" : "it"}.`]
+      : []),
+    ...(setAside > 0 ? [`${plural(setAside, "effect is", "effects are")} set aside.`] : []),
+  ];
+  const text = [`${subject} first failed ${formatDuration(forMs)} ago: ${withPeriod(error)}`, ...counts].join(" ");
+  const advice = `${commandFor(group, "work list")} shows them, and \`work retry\` or \`work cancel\` steers them.`;
+  return [finding("work_failing", [], text, advice)];
+}
+
+export function workJson(work: FailingWork | undefined): object | null {
+  if (work === undefined) return null;
+  const { failing, setAside, waiting, target, sinceMs, error } = work;
+  return { failing, set_aside: setAside, waiting, target, failing_since: new Date(sinceMs).toISOString(), error };
+}
