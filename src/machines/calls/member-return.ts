@@ -13,7 +13,7 @@ import type { MemberSpecification } from "../../node/protocol/calls.ts";
 import { isJoint } from "../../raft/configuration.ts";
 
 /** The pause before the first attempt, in which a Worker that still runs adds the members. */
-const minPauseMs = 10_000;
+const minPauseMs = 1000;
 /** A group whose members are lost for good must cost little. */
 const maxPauseMs = 3_600_000;
 /** Between the two limits, the pause is this share of the time since the restore. */

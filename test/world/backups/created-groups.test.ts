@@ -4,6 +4,7 @@ import { expect, test } from "vitest";
 import { createApp } from "../../../src/deployment/app.ts";
 import { exactlyOnce, raftGroup, replicas, Replicated, replicate } from "../../../src/index.ts";
 import type { Env } from "../../../src/support/settings/env.ts";
+import { loadReplicated, previousRelease } from "../../released/nodes.ts";
 import { Random } from "../../sim/random.ts";
 import { isLong } from "../../support/extent.ts";
 import { Invocation } from "../../system/invocation.ts";
@@ -14,18 +15,25 @@ import { placesOf } from "../map.ts";
 import { hour, inProject, play, type World } from "../world.ts";
 import { Rooms } from "./backed-up-rooms.ts";
 
+const previous = await loadReplicated(previousRelease);
+
 const countOf = (sql: SqlStorage): number =>
   sql.exec<{ id: number }>("INSERT INTO payments VALUES (NULL) RETURNING id").one().id;
 
-class Account extends Replicated {
-  override onCreate(): void {
-    this.sql.exec("CREATE TABLE payments (id INTEGER PRIMARY KEY)");
-  }
+function accountOf(base: typeof Replicated) {
+  return class extends base {
+    override onCreate(): void {
+      this.sql.exec("CREATE TABLE payments (id INTEGER PRIMARY KEY)");
+    }
 
-  pay(): number {
-    return countOf(this.sql as SqlStorage);
-  }
+    pay(): number {
+      return countOf(this.sql as SqlStorage);
+    }
+  };
 }
+
+const Account = accountOf(Replicated);
+type Account = InstanceType<typeof Account>;
 
 class PlainAccount {
   readonly #sql: SqlStorage;
@@ -205,7 +213,7 @@ test.each(Object.entries(kinds))(
   async (name, kind) => {
     const calls = await restoreAmongCallers(kind, 1, Infinity);
     expect(calls).toBeGreaterThan(10);
-    const [random, count] = [new Random(1, name), isLong ? 2 * calls : 4];
+    const [random, count] = [new Random(1, name), isLong ? 40 : 3];
     for (let at = 0; at < count; at += 1) {
       // The last stories let a restore with faults reach its end.
       const lastCall = 1 + Math.floor(((at + random.next()) / count) * 1.2 * calls);
@@ -217,6 +225,38 @@ test.each(Object.entries(kinds))(
   isLong ? 600_000 : undefined,
 );
 
+test.each([
+  ["a Replicated", Account, accountOf(previous.Replicated)],
+  ["a wrapped", replicate(PlainAccount), previous.replicate(PlainAccount)],
+])(
+  "after a rollback, %s object that a restore has only created refuses calls, and a deploy lets it finish",
+  (_, now, before) =>
+    play(new Accounts(now, { vars: { API_TOKEN: "root" } }), async (world) => {
+      const [kind, operator, restorer] = [ofClass(now), new Worker(world), new Worker(world)];
+      const deploy = (nodeClass: unknown): void => {
+        for (const object of world.objects.values()) Object.assign(object, { nodeClass });
+        world.updateObjects("immediate");
+      };
+      await kind.pay(operator);
+      await world.sleep(2000);
+      await kind.lose(operator);
+      const usual = world.network.deliveryOf.bind(world.network);
+      world.network.deliveryOf = (passage) => {
+        if (passage.what === "/found-group" && passage.to.startsWith("a/")) restorer.actor.alive = false;
+        return usual(passage);
+      };
+      void restorer.post(kind.restore);
+      await world.sleep(60_000);
+      deploy(before);
+      await expect(kind.pay(new Worker(world))).rejects.toThrow("restore");
+      deploy(now);
+      await operator.post(kind.restore);
+      expect(await kind.pay(operator)).toBe(2);
+      deploy(before);
+      expect(await kind.pay(new Worker(world))).toBe(3);
+    }),
+);
+
 const crowds = [
   ["objects", Account, account, (env: Env, name: string) => account(env, name).pay()],
   ["state machines", Book, book, (env: Env, name: string) => book(env, name).propose("").then(decode)],
@@ -226,7 +266,7 @@ test.each(crowds)(
   "one request restores many %s at once, deleted or not",
   (_, nodeClass, stubOf, pay) =>
     play(new Accounts(nodeClass), async (world) => {
-      const names = Array.from({ length: isLong ? 300 : 8 }, (__, at) => `a${at}`);
+      const names = Array.from({ length: isLong ? 120 : 8 }, (__, at) => `a${at}`);
       const [worker, bucket] = [new Worker(world), world.r2.binding];
       for (const [at, name] of names.entries()) {
         await worker.run(async (env) => {

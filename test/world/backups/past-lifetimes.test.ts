@@ -1,9 +1,13 @@
 /** Tests the law that an export of a past revision has the TTLs that an export had at that revision. */
 
 import { expect, test } from "vitest";
+import { KeyValueNode } from "../../../src/store/node.ts";
+import { loadRelease, previousRelease } from "../../released/nodes.ts";
 import { Random } from "../../sim/random.ts";
 import { isLong } from "../../support/extent.ts";
 import { day, hour, inProject, minute, type World } from "../world.ts";
+
+const previous = await loadRelease(previousRelease);
 
 async function lifetimesAt(world: World, query: string): Promise<Record<string, number>> {
   const { text } = await world.ask("weur", "GET", `export${query}`);
@@ -15,6 +19,20 @@ async function lifetimesAt(world: World, query: string): Promise<Record<string, 
     lines.flatMap(({ key = "", ttl_ms: ttlMs }) => (ttlMs === undefined ? [] : [[key, ttlMs]])),
   );
 }
+
+test("a group with notes of renewals can be rolled back, and its nodes of 0.10.0 export a past revision", () =>
+  inProject({}, async (world) => {
+    const { id } = (await world.ask("weur", "POST", "leases?ttl=1h")).json as { id: string };
+    await world.ask("weur", "PUT", `kv/a?lease=${id}`, { body: "1" });
+    for (const nodeClass of [previous.KeyValueNode, KeyValueNode]) {
+      await world.sleep(minute);
+      await world.ask("weur", "POST", `leases/${id}/keepalive`);
+      for (const object of world.objects.values()) Object.assign(object, { nodeClass });
+      world.updateObjects("immediate");
+      await world.ask("weur", "PUT", "kv/b", { body: "1" });
+      expect((await lifetimesAt(world, "?revision=2"))["a"]).toBeGreaterThan(hour - minute);
+    }
+  }));
 
 test.each(isLong ? [1, 2, 3, 4, 5, 6] : [1])("later renewals do not change the TTLs of a revision (seed %i)", (seed) =>
   inProject({ seed }, async (world) => {
