@@ -53,7 +53,7 @@ export const guards: Readonly<Record<string, Guard>> = {
   ],
   "repetition takes a part": [repetition, "begun === null ||", "true ||", rollbacks, "for weeks"],
   "source of an unfinished restore expires": [
-    "store/backup/archive/schedule",
+    "store/backup/archive/expiry",
     "hasState(backup, state)",
     "false",
     rollbacks,

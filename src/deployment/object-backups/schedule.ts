@@ -17,6 +17,7 @@ import { plannedClasses } from "../lookup/bindings.ts";
 import { boundClasses, type ObjectClass, publishClass } from "../lookup/classes.ts";
 import type { Notice } from "../../node/registry/entries.ts";
 import type { Env } from "../../support/settings/env.ts";
+import { thrownText } from "../../classes/base/thrown-text.ts";
 import { classTarget } from "../../classes/calls/deployment.ts";
 import { otherExportText } from "../../classes/transfer/export-cut.ts";
 import { plural } from "../../support/format.ts";
@@ -90,7 +91,11 @@ export async function runObjectBackups(env: Env, firedMs = Date.now()): Promise<
   try {
     await backUpUntil(endMs - tourShareMs);
     const touring = runs.filter((run) => run.isTouring);
-    for (const [at, run] of touring.entries()) await run.goOnTour((endMs - Date.now()) / (touring.length - at));
+    for (const [at, run] of touring.entries()) {
+      await run
+        .goOnTour((endMs - Date.now()) / (touring.length - at))
+        .catch((error: unknown) => run.noteFailedTour(error));
+    }
     await backUpUntil(endMs);
   } finally {
     for (const run of runs) await run.report(true);
@@ -137,6 +142,7 @@ class ClassRun {
   private saved = 0;
   private failed = 0;
   private lastFailure = "";
+  private tourFailure: string | undefined;
 
   constructor(found: ObjectClass, keepDays: number, admit: ClassRun["admit"]) {
     this.found = found;
@@ -149,8 +155,16 @@ class ClassRun {
   }
 
   get summary(): readonly string[] {
-    if (this.failed === 0) return [];
-    return [`${plural(this.failed, "object")} of ${this.found.name}, such as ${this.lastFailure}`];
+    const { failed, found, lastFailure, tourFailure } = this;
+    return [
+      ...(failed === 0 ? [] : [`${plural(failed, "object")} of ${found.name}, such as ${lastFailure}`]),
+      ...(tourFailure === undefined ? [] : [`the expiry of ${found.name}: ${tourFailure}`]),
+    ];
+  }
+
+  /** The other classes go on, and the next trigger repeats the step. */
+  noteFailedTour(error: unknown): void {
+    this.tourFailure = thrownText(error);
   }
 
   /** Returns false if an earlier trigger is still at work, or if the class may be a plain one. */
@@ -193,9 +207,9 @@ class ClassRun {
     };
     const tour = new Tour(this.found, { horizonMs, adopts: this.tour?.adopts === true, lanes, hasTime, backUp });
     while (this.tour?.position && hasTime()) {
-      const { startMs, adopts, hasGaps } = this.tour;
+      const { adopts, hasGaps } = this.tour;
       const position = await tour.step(this.tour.position);
-      this.tour = { startMs, position, adopts, hasGaps: hasGaps || (adopts && tour.hasGaps) };
+      this.tour = { ...this.tour, position, hasGaps: hasGaps || (adopts && tour.hasGaps) };
       if (Date.now() - this.reportedMs >= reportEveryMs) await this.report(false);
     }
   }
@@ -204,8 +218,9 @@ class ClassRun {
   private async dueTour(last: TourState | undefined): Promise<TourState> {
     const everyMs = last?.hasGaps === true ? 0 : Math.min(tourEveryMs, (this.keepDays * dayMs) / 2);
     if (last !== undefined && (last.position !== null || Date.now() - last.startMs < everyMs)) return last;
-    const adopts = last === undefined || last.hasGaps || (await this.found.registry.loss()) !== undefined;
-    return { startMs: Date.now(), position: { list: "files", after: "" }, adopts, hasGaps: false };
+    const isFirst = last === undefined;
+    const adopts = isFirst || last.isFirst || last.hasGaps || (await this.found.registry.loss()) !== undefined;
+    return { startMs: Date.now(), position: { list: "files", after: "" }, adopts, isFirst, hasGaps: false };
   }
 
   private async backUp(group: string): Promise<void> {

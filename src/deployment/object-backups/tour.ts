@@ -145,7 +145,7 @@ export class Tour {
     const { registry, env } = this.found;
     if (isGone && entry?.isMachine !== true && typeof entry?.name === "string") {
       const id = entry.id ?? String(idOf(env.RAFT_NODE, entry.name));
-      if ((await dropName(this.targetOf(id)).catch(returning())) instanceof Error) return false;
+      if ((await dropName({ ...this.targetOf(group), group: id }).catch(returning())) instanceof Error) return false;
     }
     if (isGone && !(await this.report({ group, state: "deleted" }))) return false;
     // Without its entry, the object would count as left behind by an earlier deployment, and be restored from there.

@@ -2,6 +2,7 @@
 
 import { bucketFailed, deleteUnlocked, listBucket, putText } from "./bucket.ts";
 import { ignoringLock, maxCallKeys } from "../../support/platform/bucket-calls.ts";
+import { isIdentifier } from "../../support/settings/env.ts";
 import {
   backupForm,
   encodeName,
@@ -44,7 +45,9 @@ export interface TourState {
   readonly position: TourPosition | null;
   /** Whether it looks for objects that have never had a backup. */
   readonly adopts: boolean;
-  /** Whether the next one must do so. */
+  /** Whether it is the first. Nodes without the bucket can still be running then, so the second one looks again. */
+  readonly isFirst: boolean;
+  /** Whether it has missed a part of the health registry in that search, so that the next one is due at once. */
   readonly hasGaps: boolean;
 }
 
@@ -143,7 +146,7 @@ export class Registry extends RegistryEntries {
     );
     const byGroup: Map<string, readonly ObjectFile[]> = Map.groupBy(this.filesIn(page), ({ group }) => group);
     const last = page[maxCallKeys - 1]?.key.slice(prefix.length).split("/", 1)[0] ?? null;
-    if (last !== null) byGroup.set(last, await this.filesOf(last));
+    if (last !== null && byGroup.has(last)) byGroup.set(last, await this.filesOf(last));
     return { byGroup, last };
   }
 
@@ -157,7 +160,9 @@ export class Registry extends RegistryEntries {
     const files = listed.flatMap(({ key }) => {
       const [group = "", ...rest] = key.slice(`${this.folder}backups/`.length).split("/");
       const [, stamp, reason = "deleted"] = backupForm.exec(rest.join("/")) ?? deletionForm.exec(rest.join("/")) ?? [];
-      return stamp === undefined ? [] : { key, group, timeMs: Number(stamp), reason: reason as ObjectFile["reason"] };
+      return stamp === undefined || !isIdentifier(group)
+        ? []
+        : { key, group, timeMs: Number(stamp), reason: reason as ObjectFile["reason"] };
     });
     return files.toSorted((one, other) => one.timeMs - other.timeMs);
   }

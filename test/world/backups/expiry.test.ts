@@ -164,7 +164,11 @@ test("a deployment deletes no file of another one, and no foreign key", async ()
     const kept = objectsOf(world);
     await kept.add("cy", "OWN");
     await kept.trigger();
-    const foreign = keysWith(bucket.fake, "OWN").flatMap((key) => [`${key}.bak`, key.replace("/cy/", "/cy/keep/")]);
+    const foreign = keysWith(bucket.fake, "OWN").flatMap((key) => [
+      `${key}.bak`,
+      key.replace("/cy/", "/cy/keep/"),
+      key.replace("/cy/", "/my copy/"),
+    ]);
     for (const key of foreign) await bucket.binding.put(key, "");
     await kept.delete("cy");
     await passDays(kept, 90, 30 * day);

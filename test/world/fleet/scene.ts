@@ -4,6 +4,7 @@ import assert from "node:assert/strict";
 import { prices } from "../../../src/support/platform/prices.ts";
 import { type Bill, dollarsOf } from "../meter.ts";
 import { play } from "../world.ts";
+import type { RoomsWorld } from "./rooms-world.ts";
 import { Fleet, inLanes } from "./fleet.ts";
 
 /** From the page "Pricing" of R2, for standard storage. Puts and lists are of class A, gets of class B, and deletions are free. */
@@ -77,12 +78,12 @@ export function playFleet(
   });
 }
 
-function usageOf(fleet: Fleet): Usage {
+export function usageOf(fleet: RoomsWorld): Usage {
   const { put = 0, list = 0, get = 0, head = 0 } = fleet.bucketCalls;
   return { ...fleet.bill(), classA: put + list, classB: get + head };
 }
 
-function billBetween(before: Usage, after: Usage): Usage & { readonly dollars: number } {
+export function billBetween(before: Usage, after: Usage): Usage & { readonly dollars: number } {
   const used = { ...after };
   for (const item of Object.keys(used) as (keyof Usage)[]) used[item] -= before[item];
   return { ...used, dollars: dollarsOf(used) + used.classA * bucketPrices.classA + used.classB * bucketPrices.classB };
