@@ -1,5 +1,6 @@
 /** Connects the guard, the undoing of failed commands and the backups of a user's state machine with its node. */
 
+import { keepMsOf } from "../group/backups/keep-time.ts";
 import type { Application, BuiltNode, OpenState } from "../node/application.ts";
 import { exceptionText, type Refused } from "../node/base/refusals.ts";
 import { crashes } from "../node/capacity/crash-history.ts";
@@ -54,6 +55,10 @@ export class MachineApplication implements Application {
       () => this.memberReturn,
     );
     this.rescues = new RescueCalls({ ...host, notices, openSnapshots: () => this.snapshotsOver(ctx.storage.sql) });
+  }
+
+  get keepMs(): number {
+    return keepMsOf(this.host.env);
   }
 
   isRegistered(): boolean {

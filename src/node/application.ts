@@ -14,6 +14,8 @@ export interface Application {
   readonly kind: GroupKind;
   /** Whether a new member must get a snapshot, because a replay of the log may lead to another state. */
   readonly forbidsReplay?: true;
+  /** How long its nodes may keep what is left of deleted data. */
+  readonly keepMs: number;
   /** Whether the registry of the class lists this group. */
   isRegistered(group: string): boolean;
   open(sql: Sql): OpenState;

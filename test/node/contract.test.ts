@@ -22,7 +22,10 @@ test("only the hooks of the package's own state machines are hidden from users",
     | "failingWork"
     | "queryOrWait"
     | "startup";
-  expectTypeOf<Exclude<keyof HostedMachine, keyof StateMachine>>().toEqualTypeOf<OfEnvelopes | OfStore | OfClasses>();
+  type OfAll = "isWithoutData" | "remainsCommand" | "remainsRules" | "remainsWindow";
+  expectTypeOf<Exclude<keyof HostedMachine, keyof StateMachine>>().toEqualTypeOf<
+    OfAll | OfEnvelopes | OfStore | OfClasses
+  >();
 });
 
 test("the parameters of a hook in an object literal are inferred", () => {

@@ -45,7 +45,10 @@ beforeEach(() => {
   machine = new WordList(disk.sql);
   const storage = disk.storage();
   const clock = new MonotonicClock();
-  const timer = new AlarmTimer({ setAlarm: (atMs) => Promise.resolve(void alarms.push(atMs)) }, clock);
+  const timer = new AlarmTimer(
+    { getAlarm: () => Promise.resolve(null), setAlarm: (atMs) => Promise.resolve(void alarms.push(atMs)) },
+    clock,
+  );
   const stored = storage.open()!;
   node = new Node(stored, options, {
     membership: membershipOf(stored),

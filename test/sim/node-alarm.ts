@@ -27,6 +27,11 @@ export class NodeAlarm implements AlarmStorage {
     this.handler = handler;
   }
 
+  /** Only the expiry asks, which the simulated nodes lack. */
+  getAlarm(): Promise<null> {
+    return Promise.resolve(null);
+  }
+
   setAlarm(scheduledTime: number): Promise<void> {
     this.fireAt(this.clock.toTrueMs(scheduledTime) + this.drawLatenessMs());
     return done;

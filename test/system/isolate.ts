@@ -1,5 +1,6 @@
 /** An isolate of the Worker, with its own view of the groups. */
 
+import { variablesOf } from "../released/nodes.ts";
 import { createApp } from "../../src/deployment/app.ts";
 import type { Env } from "../../src/support/settings/env.ts";
 import { currentRequest } from "../fuzz/durable-object.ts";
@@ -60,7 +61,11 @@ export class Isolate implements Callee, Server {
   private async fetch(request: VirtualRequest): Promise<VirtualResponse> {
     Object.assign(request, { cf: this.cf });
     const context = this.isEmbedded ? ownContext : platformContext;
-    return (await this.app.fetch(request as unknown as Request, this.env, context)) as unknown as VirtualResponse;
+    return (await this.app.fetch(
+      request as unknown as Request,
+      variablesOf(this.app, this.env),
+      context,
+    )) as unknown as VirtualResponse;
   }
 
   end(): void {

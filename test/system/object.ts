@@ -1,5 +1,6 @@
 /** A Durable Object with its storage, its alarm, and one instance after another. */
 
+import { variablesOf } from "../released/nodes.ts";
 import { limits, platformError } from "../../src/tools/emulator/network/rules.ts";
 import type { Env } from "../../src/support/settings/env.ts";
 import { KeyValueNode } from "../../src/store/node.ts";
@@ -111,7 +112,8 @@ export class StoredObject implements Callee {
   private readonly runtime: Runtime;
   private readonly onAbort: (reason: string) => void;
   private instance: Instance | null = null;
-  private instances = 0;
+  /** How often the object has started. */
+  instances = 0;
   /** The WebSockets of an instance that has left memory. */
   private sleeping: readonly ObjectSocket[] = [];
   private isSuspended = false;
@@ -274,7 +276,10 @@ export class StoredObject implements Callee {
       actor.network = { clock: new NetworkClock(timeline, actor), invocation: new Invocation() };
     }
     timeline.current = actor;
-    return new Instance(actor, (instance) => new this.nodeClass(this.contextOf(instance), this.env));
+    return new Instance(
+      actor,
+      (instance) => new this.nodeClass(this.contextOf(instance), variablesOf(this.nodeClass, this.env)),
+    );
   }
 
   /** The parts of the context that a node uses. */
@@ -305,6 +310,8 @@ export class StoredObject implements Callee {
           this.commit();
           return Promise.resolve(held(() => this.setAlarm(atMs - epochMs - instance.actor.skewMs)));
         },
+        getAlarm: () =>
+          Promise.resolve(this.alarmAtMs === null ? null : this.alarmAtMs + epochMs + instance.actor.skewMs),
         transactionSync: <Result>(body: () => Result) => held(() => this.transaction(body)),
         transaction: <Result>(body: () => Promise<Result>) => held(() => this.transactionAsync(body)),
         sync: () => this.sync(),

@@ -42,7 +42,7 @@ test("an idle group sets no alarm, writes no row and makes no call", async () =>
   await scheduler.wait(4 * leader.timing.heartbeatMs);
   expect(activity).toEqual(before);
   expect(await figures()).toEqual(figuresBefore);
-  for (const id of group.ids) expect(await group.alarm(id)).toBeNull();
+  for (const id of group.ids) expect(await group.hasNearAlarm(id)).toBe(false);
   await group.put(leader.id, "key", "again");
   await eventually("all counters to rise again", async () => {
     const { calls, alarmsSet, alarmsFired } = activity;

@@ -16,6 +16,15 @@ export class Pieces {
     sql.exec("CREATE TABLE IF NOT EXISTS replicated_pieces (position INTEGER PRIMARY KEY, bytes BLOB NOT NULL)");
   }
 
+  /** Between two records, these are pieces whose last one was lost with its leader. */
+  get hasAny(): boolean {
+    return this.sql.exec("SELECT 1 FROM replicated_pieces LIMIT 1").toArray().length > 0;
+  }
+
+  deleteLeftovers(): void {
+    if (this.hasAny) this.sql.exec("DELETE FROM replicated_pieces");
+  }
+
   /** Returns the whole record with its last piece, and null before. */
   add({ position, count, bytes }: Piece): WholeRecord | null {
     // The last pieces of an earlier record can be lost with the leader that proposed them.

@@ -62,9 +62,14 @@ export class Refusals {
     if (this.add(method, reason)) this.object.failed(method, reason);
   }
 
-  /** Writes the last refusal to the table. Do not call it within a transaction that will be undone. */
+  /** Writes the last refusal to the table, or deletes one that is no longer shown. Do not call it within a transaction that will be undone. */
   store(): void {
     const { row, sql } = this;
+    if (row !== undefined && this.last === undefined && hasTable(sql, table)) {
+      sql.exec(`DELETE FROM ${table}`);
+      this.row = undefined;
+      return;
+    }
     if (this.isStored || row === undefined || !hasTable(sql, "replicated_state")) return;
     // The last column is unused, but stored tables have it.
     sql.exec(`CREATE TABLE IF NOT EXISTS ${table} (id INTEGER PRIMARY KEY, method, reason, at_ms, fails_call)`);

@@ -100,6 +100,19 @@ export class Messages {
     return oldest !== undefined && oldest.number < this.last;
   }
 
+  /** The time at which the oldest message may be deleted, or null. A row without a topic is no message. */
+  get firstExpiryMs(): number | null {
+    const select = "SELECT time_ms AS timeMs FROM replicated_messages WHERE topic <> '' ORDER BY number LIMIT 1";
+    const [oldest] = this.sql.exec<{ timeMs: number }>(select).toArray();
+    return oldest === undefined ? null : oldest.timeMs + keptMs + 1;
+  }
+
+  /** Replaces the newest message, if it is the only one and has expired. A client that lacks it finds a gap. */
+  deleteLast(timeMs: number): void {
+    const { last } = this;
+    if ((this.firstExpiryMs ?? Infinity) <= timeMs && this.number("min") === last) this.restartAt(last + 1, timeMs);
+  }
+
   deleteOld(timeMs: number, by: keyof typeof deletedAtOnce): void {
     const [last, oldest] = [
       "SELECT max(number) FROM replicated_messages",

@@ -42,7 +42,14 @@ const seedBytes = 32;
  * begins like this, so such commands are not taken for envelopes. The number of the format follows them.
  */
 const mark = Uint8Array.of(0xc1, 0x6f, 0x6e, 0x63, 0x65, 0xf5, 0x9b);
-const formats = { ownRow: 1, sharedRow: 2 } as const;
+const formats = { ownRow: 1, sharedRow: 2, expiry: 3 } as const;
+
+/** The command that only deletes expired results. Only a leader proposes it, and 0.10.0 stops at it. */
+export const encodeExpiry = (): Uint8Array => Uint8Array.of(...mark, formats.expiry);
+
+export function isExpiry(bytes: Uint8Array): boolean {
+  return bytes.length === mark.length + 1 && formatOf(bytes) === formats.expiry;
+}
 
 export function drawExtras(frees: boolean): Extras {
   return { seed: crypto.getRandomValues(new Uint8Array(seedBytes)), frees };
@@ -58,16 +65,18 @@ function formatOf(bytes: Uint8Array): number {
   return equalBytes(bytes.subarray(0, mark.length), mark) ? (bytes[mark.length] ?? 0) : 0;
 }
 
+/** Whether no caller may send this. */
 export function isLaterEnvelope(bytes: Uint8Array): boolean {
   return formatOf(bytes) > formats.sharedRow;
 }
 
 /** Throws an error that stops the node. Taken for a plain command, the envelope would change its state in another way. */
 export function refuseLaterEnvelope(bytes: Uint8Array): void {
-  if (isLaterEnvelope(bytes)) throw new Error(laterFormat(`an envelope of format ${formatOf(bytes)}`));
+  if (isLaterEnvelope(bytes) && !isExpiry(bytes))
+    throw new Error(laterFormat(`an envelope of format ${formatOf(bytes)}`));
 }
 
-/** Returns undefined for a plain command. */
+/** Returns undefined for a plain command, and for that of `encodeExpiry`. */
 export function decodeEnvelope(bytes: Uint8Array): Envelope | undefined {
   refuseLaterEnvelope(bytes);
   const format = formatOf(bytes);

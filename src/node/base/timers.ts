@@ -63,6 +63,7 @@ export class MonotonicClock {
 
 export interface AlarmStorage {
   setAlarm(scheduledTime: number, options: { allowUnconfirmed: boolean }): Promise<void>;
+  getAlarm(): Promise<number | null>;
 }
 
 /**
@@ -76,6 +77,8 @@ export class AlarmTimer {
   private readonly storage: AlarmStorage;
   private readonly clock: MonotonicClock;
   private pendingMs = Number.POSITIVE_INFINITY;
+  /** The time of the alarm that an earlier instance has set. Undefined until it is needed, and a promise while it is read. */
+  private inheritedMs: number | Promise<number> | undefined;
 
   constructor(storage: AlarmStorage, clock: MonotonicClock) {
     this.storage = storage;
@@ -85,6 +88,28 @@ export class AlarmTimer {
   /** Called when the alarm has fired, at whatever time. */
   fired(): void {
     this.pendingMs = Number.POSITIVE_INFINITY;
+    this.inheritedMs = Number.POSITIVE_INFINITY;
+  }
+
+  /**
+   * Like `arm`, for a deadline that is days away. Each start of an idle node names it again, so this reads the stored alarm
+   * first, which costs a thousandth of setting it.
+   */
+  keep(deadlineMs: number): void {
+    if (deadlineMs >= this.pendingMs) return;
+    this.inheritedMs ??= this.storage.getAlarm().then(
+      (atMs) => this.inherit(atMs === null ? Number.POSITIVE_INFINITY : this.clock.fromSystemMs(atMs)),
+      () => this.inherit(Number.POSITIVE_INFINITY),
+    );
+    if (typeof this.inheritedMs !== "number") return void this.inheritedMs.then(() => this.keep(deadlineMs));
+    const isSet = this.inheritedMs > this.clock.nowMs() && this.inheritedMs <= deadlineMs + sameAlarmMs;
+    if (!isSet || this.armed > 0) this.arm(deadlineMs);
+  }
+
+  private inherit(atMs: number): number {
+    // The alarm may have fired meanwhile.
+    if (typeof this.inheritedMs !== "number") this.inheritedMs = atMs;
+    return atMs;
   }
 
   /** Ensures that the alarm fires by the deadline. An infinite deadline needs no alarm. */
@@ -111,6 +136,8 @@ export class AlarmTimer {
 }
 
 const lostAfterMs = 5000;
+/** Two instances can compute a distant deadline this differently. */
+const sameAlarmMs = 120_000;
 /** The platform refuses an alarm after the year 2189, and each refusal is retried. So a later deadline takes several alarms. */
 const maxAheadMs = 3650 * 86_400_000;
 

@@ -2,9 +2,10 @@
 
 import type { FailingWork } from "../protocol/work.ts";
 import type { StateMachine } from "../state-machine.ts";
+import type { RemainsHooks } from "./remains.ts";
 
 /** A state machine as its node sees it. */
-export interface HostedMachine extends StateMachine, EnvelopeHooks, StoreHooks, ClassHooks {}
+export interface HostedMachine extends StateMachine, EnvelopeHooks, StoreHooks, ClassHooks, RemainsHooks {}
 
 /** The hooks by which `exactlyOnce` keeps results. */
 interface EnvelopeHooks {

@@ -13,7 +13,14 @@
  */
 
 import { defaultMembers, type Env, hintById, readMembers } from "../../support/settings/env.ts";
-import { internalHeader, internalPath, type NodeStatus, type Refusal, refusalStatus } from "../protocol/calls.ts";
+import {
+  type EmptyRequest,
+  internalHeader,
+  internalPath,
+  type NodeStatus,
+  type Refusal,
+  refusalStatus,
+} from "../protocol/calls.ts";
 import { fieldsIn, parseJson } from "../../support/json/json.ts";
 import { epochOf, memberRecord, regionalRecord } from "../protocol/membership.ts";
 import type { NodeId } from "../../raft/entry.ts";
@@ -202,6 +209,8 @@ function likelyFounders(listed: readonly NodeId[]): readonly NodeId[] {
   return listed.every((id) => usual.includes(id)) ? [] : usual.filter((id) => !listed.includes(id));
 }
 
+export class DeletedNodeError extends Error {}
+
 /** Returns null for an object without a node. */
 export async function askStatus(
   env: Env,
@@ -212,12 +221,31 @@ export async function askStatus(
   const callee = { group, node, hint: hintById(env, node) };
   const { status, by, body } = await callObject(env.RAFT_NODE, callee, internalPath.status, timeoutMs);
   if (status === refusalStatus) {
-    if ((parseJson(body) as Partial<Refusal> | null | undefined)?.code === "deleted") throw new Error("it was deleted");
+    if ((parseJson(body) as Partial<Refusal> | null | undefined)?.code === "deleted") {
+      throw new DeletedNodeError("it was deleted");
+    }
     return null;
   }
   if (by !== node) throw new Error(`${node} does not respond`);
   // Only nodes set that header.
   return parseJson(body) as NodeStatus;
+}
+
+/**
+ * Asks a former member to delete its data, and returns whether it has. The call names the node's storage, so it does not empty
+ * a node that has joined again.
+ *
+ * @param appliedIndex an entry at which the node is not a member, and that was the newest after `status` was read
+ */
+export async function askToEmpty(
+  env: Env,
+  { group, id: node, storageId }: NodeStatus,
+  appliedIndex: number,
+  members: EmptyRequest["members"],
+  timeoutMs = callTimeoutMs,
+): Promise<boolean> {
+  const body = JSON.stringify({ storageId, appliedIndex, members } satisfies EmptyRequest);
+  return (await callObject(env.RAFT_NODE, { group, node }, internalPath.empty, timeoutMs, { body })).status === 200;
 }
 
 /** Wakes a group as the Worker would: by a read if this node knows the leader, and otherwise by an election. */

@@ -10,7 +10,7 @@
  */
 
 import { type Env, readRepair, type Repair } from "../../support/settings/env.ts";
-import { type EmptyRequest, internalPath, type NodeStatus, type Refusal, unlistedMessage } from "../protocol/calls.ts";
+import { internalPath, type NodeStatus, type Refusal, unlistedMessage } from "../protocol/calls.ts";
 import { parseJson } from "../../support/json/json.ts";
 import { changeConfiguration, leaveJoint } from "../../raft/configuration-change.ts";
 import { type Configuration, isJoint } from "../../raft/configuration.ts";
@@ -20,7 +20,7 @@ import { callObject } from "../transport/peer-calls.ts";
 import type { Driver } from "../turn/driver.ts";
 import type { Administration } from "./administration.ts";
 import type { GroupMembership } from "./group-membership.ts";
-import { askStatus, recordMembers } from "./member-record.ts";
+import { askStatus, askToEmpty, recordMembers } from "./member-record.ts";
 import { type Health, RepairPlan, type RepairReport, type RepairStep } from "./repair-plan.ts";
 import {
   fingerprintOf,
@@ -262,12 +262,7 @@ export class Repairer {
     const [nowMs, timeoutMs] = [this.host.nowMs(), driver.raft.timing.electionMaxMs];
     if (replan() === null || !(await driver.proposals.confirm(nowMs + timeoutMs, nowMs)).done) return false;
     if (replan()?.next()?.kind !== "empty") return false;
-    const { appliedIndex } = driver.raft.log;
-    const request: EmptyRequest = { storageId: status.storageId, appliedIndex, members: membership.members };
-    const body = JSON.stringify(request);
-    return (
-      (await callObject(env.RAFT_NODE, { group, node: id }, internalPath.empty, timeoutMs, { body })).status === 200
-    );
+    return await askToEmpty(env, status, driver.raft.log.appliedIndex, membership.members, timeoutMs);
   }
 
   /** Null if this node may not take a step now. */

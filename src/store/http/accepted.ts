@@ -11,7 +11,7 @@ import type { CommandBody, Compare, Operation } from "../model/model.ts";
 export const readParameters = ["consistency", "max_staleness", "node", "min_index"];
 
 /** Only the store itself proposes these commands. */
-type Internal = "timer" | "trimIdempotency" | "reclaim" | "stopConversion" | "raise";
+type Internal = "timer" | "trimIdempotency" | "expireIdempotency" | "reclaim" | "stopConversion" | "raise";
 type Parts = {
   [Part in CommandBody | Operation as Part["kind"] extends "range" ? "get" : Part["kind"]]: Part;
 } & { compare: Compare };

@@ -92,9 +92,6 @@ export async function readGroup(request: Request): Promise<{
   const known = ["nodes", "keep_revisions", "keep_seconds", "max_bytes"];
   const fields = new Fields(await readOptionalJsonBody(request), "", known);
   if (fields.isNull("nodes")) fields.refuse("nodes", "must be a list");
-  if (fields.has("keep_revisions") && fields.has("keep_seconds")) {
-    fields.refuse("keep_seconds", "can't be combined with keep_revisions");
-  }
   const nodes = readMembers(fields, "nodes");
   const keepRevisions = positive(fields, "keep_revisions", 1);
   const keepSeconds = positive(fields, "keep_seconds", 1);
@@ -102,7 +99,7 @@ export async function readGroup(request: Request): Promise<{
   const keepMs = typeof keepSeconds === "number" ? 1000 * keepSeconds : keepSeconds;
   const given = { keepRevisions, keepMs, maxBytes: positive(fields, "max_bytes", minStoreBytes) };
   const changeSettings = (before: GroupSettings): GroupSettings => {
-    // The history is limited either by revisions or by time. So if the body sets one of the two, the other is dropped.
+    // The body names all limits of the history. So if it sets only one of the two, the other is dropped.
     const kept: Partial<typeof given> =
       (keepRevisions ?? keepMs ?? null) === null ? before : { maxBytes: before.maxBytes };
     const settings = Object.entries(given).map(([name, value]) => {

@@ -156,6 +156,9 @@ export class Commands {
       case "trimIdempotency":
         this.deduplicator.trim(at.timeMs);
         return { result: { status: "timer" }, hasEffect: true };
+      case "expireIdempotency":
+        this.deduplicator.expire(at.timeMs, body.beforeMs);
+        return { result: { status: "timer" }, hasEffect: true };
       case "trimSessions":
         this.sessions.trim(body.ids, body.upTo);
         return { result: { status: "timer" }, hasEffect: true };

@@ -2,6 +2,7 @@
 
 import { writesNextFormats } from "../../support/bytes/next-formats.ts";
 import type { LeaderView } from "../../node/contract/capacity.ts";
+import type { ExpiryWindow } from "../../node/contract/remains.ts";
 import type { Sink, Subscription } from "../../node/contract/streams.ts";
 import type { DigestPart } from "../../support/sql/digest-tables.ts";
 import type { Sql } from "../../support/sql/sql.ts";
@@ -28,6 +29,7 @@ import { isUrgentCommand, isUrgentQuery } from "../model/urgent.ts";
 import { Growth, rememberedBytes } from "./space/growth.ts";
 import { defaultIndexLimits, type IndexLimits } from "./mvcc/key-index.ts";
 import { Queries } from "./queries.ts";
+import { isUpkeep, Remains } from "./remains.ts";
 import { finish } from "./steps.ts";
 import { Deduplicator } from "./idempotency/deduplicator.ts";
 import { equalMeta, type Meta, skipNumbers, storeTables, writeMeta } from "./schema.ts";
@@ -57,6 +59,8 @@ export interface StoreOptions {
   readonly retention?: Retention;
   /** Returns the current retention. Use it instead of `retention` if the policy can change while the node runs. */
   readonly retentionNow?: () => Retention;
+  /** The `keepDays` of the backups, in milliseconds (`timedLimitsOf`). */
+  readonly keepMs?: number;
   /** Returns the revision up to which a backup has the history. The retention compacts no further. */
   readonly savedRevision?: () => number | undefined;
   /**
@@ -130,6 +134,8 @@ export class KeyValueMachine implements HostedMachine {
   readonly minRules: number = this.rules;
   readonly knownRules: number = newestRules;
   readonly idRules: number = since.commandIds;
+  /** @internal */
+  readonly remainsRules: number = since.expiringKeys;
   /**
    * How long a predicted command may stay unapplied. The only timer that such a command can set is the end of a lease,
    * which is at least `minTtlMs` away.
@@ -147,6 +153,7 @@ export class KeyValueMachine implements HostedMachine {
   private readonly sessions: Sessions;
   private readonly compaction: HistoryCompaction;
   private readonly autoCompaction: AutoCompaction;
+  private readonly remains: Remains;
   private readonly commands: Commands;
   private readonly surePuts: SurePuts;
   private readonly growth: Growth;
@@ -184,11 +191,17 @@ export class KeyValueMachine implements HostedMachine {
       this.watches.hold();
       this.lateResults.hold();
     });
-    this.autoCompaction = new AutoCompaction(
-      this.parts,
-      options.retentionNow ?? options.retention ?? { kind: "forever" },
-      options.savedRevision,
-    );
+    const retention = options.retentionNow ?? ((): Retention => options.retention ?? { kind: "forever" });
+    this.autoCompaction = new AutoCompaction(this.parts, retention, options.savedRevision, options.keepMs);
+    const { parts, compaction, deduplicator, sessions } = this;
+    this.remains = new Remains({
+      parts,
+      compaction,
+      deduplicator,
+      sessions,
+      retention,
+      savedRevision: options.savedRevision,
+    });
     this.commands = new Commands(this.parts, this.sessions, this.compaction, this.deduplicator);
     this.surePuts = new SurePuts(this.parts, this.commands, this.deduplicator);
     this.growth = new Growth(this.parts, this.commands);
@@ -393,6 +406,22 @@ export class KeyValueMachine implements HostedMachine {
   spaceCommand(isFull = false, view?: LeaderView): Uint8Array | null {
     const body = this.spareData.next(isFull, view ?? { timeMs: this.parts.meta.timeMs, rules: newestRules });
     return body === null ? null : encodeCommand({ body, idempotency: null });
+  }
+
+  /** @internal */
+  remainsWindow(timeMs: number, keepMs: number): ExpiryWindow | null {
+    return this.remains.window(timeMs, keepMs);
+  }
+
+  /** @internal */
+  remainsCommand(timeMs: number, keepMs: number, isUnanimous: boolean): Uint8Array | null {
+    const body = this.remains.next(timeMs, keepMs, isUnanimous);
+    return body === null ? null : encodeCommand({ body, idempotency: null });
+  }
+
+  /** @internal */
+  isWithoutData(bytes: Uint8Array): boolean {
+    return isUpkeep(decodeCommand(bytes));
   }
 
   subscribe(request: Uint8Array, sink: Sink): Subscription {

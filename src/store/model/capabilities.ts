@@ -99,6 +99,7 @@ export const fieldsByKind: { readonly [Part in CommandBody | Operation as Part["
   timer: { kind: original, graceMs: "leaseGrace" },
   sessionOpen: { kind: original, ttlMs: original },
   trimIdempotency: { kind: "trimIdempotency" },
+  expireIdempotency: { kind: "expiringKeys", beforeMs: original },
   trimSessions: { kind: "reclaim", ids: original, upTo: original },
   reclaim: { kind: "reclaim" },
   stopConversion: { kind: "deletedApart" },

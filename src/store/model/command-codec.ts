@@ -56,7 +56,7 @@ import { single } from "./operations.ts";
 const kinds = [
   ...(["operation", "txn", "compact", "leaseGrant", "leaseRevoke", "leaseKeepAlive"] as const),
   ...(["timer", "sessionOpen", "trimIdempotency", "trimSessions", "reclaim", "raise"] as const),
-  ...(["timerWithGrace", "sparingRevoke", "waiter", "limit", "stopConversion"] as const),
+  ...(["timerWithGrace", "sparingRevoke", "waiter", "limit", "stopConversion", "expireIdempotency"] as const),
 ];
 const waiterActions = ["leave", "renew", "renewOwn", "addMargin", "dropMargin", "giveUp"] as const;
 const limitActions = ["take", "refund"] as const;
@@ -197,6 +197,9 @@ function writeBody(writer: ByteWriter, body: CommandBody): void {
     case "reclaim":
     case "stopConversion":
       break;
+    case "expireIdempotency":
+      writer.u53(body.beforeMs);
+      break;
     case "trimSessions":
       writer.list(body.ids, (to, id) => to.text(id)).u53(body.upTo);
       break;
@@ -265,6 +268,8 @@ function readBody(reader: ByteReader, kind: Kind): CommandBody {
       return { kind };
     case "limit":
       return readLimit(reader);
+    case "expireIdempotency":
+      return { kind, beforeMs: reader.u53() };
     case "timerWithGrace":
       return { kind: "timer", graceMs: reader.u53() };
     case "trimSessions":

@@ -225,6 +225,8 @@ export type CommandBody =
   | { readonly kind: "sessionOpen"; readonly ttlMs: number }
   /** Deletes the oldest idempotency keys with their results. Only leaders propose it, for a full store. */
   | { readonly kind: "trimIdempotency" }
+  /** Deletes some of the idempotency keys that have expired, and are not later than this time. Only leaders propose it. */
+  | { readonly kind: "expireIdempotency"; readonly beforeMs: number }
   /** Deletes the results of sessions up to a sequence, for a full store. With 0 it ends them, also for a client. */
   | { readonly kind: "trimSessions"; readonly ids: readonly string[]; readonly upTo: number }
   /** Gives up all history, including the events of the newest revision. Only leaders propose it, for a full store. */

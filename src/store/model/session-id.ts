@@ -15,6 +15,10 @@ export function sessionId(index: number, timeMs: number, author: string): string
   return author === "" ? numbers : `${numbers}-${ownerOf(author)}`;
 }
 
+export function openedMsOf(id: string): number {
+  return Number.parseInt(id.split("-")[1] ?? "0", 36);
+}
+
 export function isOwnedBy(author: string, id: string): boolean {
   return ownerIn(id) === ownerOf(author);
 }

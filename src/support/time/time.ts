@@ -147,3 +147,5 @@ export async function mapYielding<Item, Result>(
   }
   return results;
 }
+
+export const dayMs = 86_400_000;

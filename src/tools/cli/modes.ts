@@ -362,7 +362,7 @@ export const modes: Readonly<Record<string, readonly Mode[]>> = {
   compaction: [{ uses: store }],
   "group list": reading({ uses: [...deployment, table] }),
   "group show": reading({ uses: [...deployment, table], hints: groupHints }),
-  "group put": [{ uses: [...deployment, table], oneOf: [["--keep", "--keep-revisions"]], hints: groupHints }],
+  "group put": [{ uses: [...deployment, table], hints: groupHints }],
   "group delete": [{ uses: deployment, oneOf: [["--epoch", "--partitions"]], hints: groupHints }],
   "token show": reading({ uses: [...deployment, table] }),
   "token usage": reading({ uses: [...group, table] }),

@@ -51,6 +51,10 @@ export function freeStoreBytes({ regions: voters }: Layout): number {
   return Math.min(1000, Math.floor(5000 / (voters.length + 2))) * 1_000_000;
 }
 
+/** The history of a new store. An existing one gets no age, because that would delete its older history. */
+export const existingHistory = { keepRevisions: 100_000 };
+const newHistory = { ...existingHistory, keepMs: 30 * 86_400_000 };
+
 interface Plan {
   readonly layout: Layout;
   readonly isFree?: boolean | undefined;
@@ -61,7 +65,7 @@ export function variablesFor({ layout, isFree }: Plan): Readonly<Record<string, 
     RAFT_MEMBERS: layout.regions.map((locationHint, position) => ({ id: `n${position + 1}`, locationHint })),
     ...(layout.jurisdiction !== undefined && { RAFT_JURISDICTION: layout.jurisdiction }),
     RAFT_REPAIR: { spareRegions: spareRegionsOf(layout) },
-    RAFT_HISTORY: { keepRevisions: 100_000 },
+    RAFT_HISTORY: newHistory,
     ...(isFree === true && { RAFT_STORE: { maxBytes: freeStoreBytes(layout) } }),
   };
 }

@@ -15,7 +15,7 @@ const fields = [
   [
     "keep_revisions",
     "Revisions in the history",
-    "Or the hours below, but not both. Older versions are deleted. Empty: the deployment's default.",
+    "Older versions are deleted. If this and the hours are empty: the deployment's default.",
     1,
   ],
   ["keep_seconds", "Hours in the history", "", 3600],
@@ -43,11 +43,10 @@ export function GroupLimits({ session, group, done, close }: Options): VNode | n
       const text = typed[name];
       return text === undefined ? [] : [[name, limitIn(text, unit)]];
     });
-    const change = Object.fromEntries(edits) as Partial<GroupSettings>;
-    const { keep_revisions: revisions, keep_seconds: seconds } = { ...value, ...change };
-    if (revisions !== null && seconds !== null) {
-      throw new Error("The history is limited by revisions or by hours, but not by both. Empty one of the two fields.");
-    }
+    // A request that names one limit of the history removes the other.
+    const history = { keep_revisions: value.keep_revisions, keep_seconds: value.keep_seconds };
+    const hasHistory = edits.some(([name]) => name !== "max_bytes");
+    const change = { ...(hasHistory && history), ...Object.fromEntries(edits) } as Partial<GroupSettings>;
     const present = await session.admin.getGroup(group);
     if (fields.some(([name]) => present[name] !== value[name])) {
       settings.reload();

@@ -120,16 +120,13 @@ describe.skipIf(isBrowserMissing)("groups", () => {
     const page = await open("#/groups");
     await press(page, "Limits… of kept");
     await page.getByLabel("Hours in the history").fill("2");
-    await press(page, "Save");
-    await alertOf(page, "Empty one of the two fields");
     await admin().putGroup("kept", { keep_revisions: 900 });
-    await page.getByLabel("Revisions in the history").fill("");
     await press(page, "Save");
     await alertOf(page, "changed in the meantime");
     expect(await admin().getGroup("kept")).toMatchObject({ keep_revisions: 900, keep_seconds: null });
     await press(page, "Save");
     await untilClosed(page);
-    expect(await admin().getGroup("kept")).toMatchObject({ keep_revisions: null, keep_seconds: 7200 });
+    expect(await admin().getGroup("kept")).toMatchObject({ keep_revisions: 900, keep_seconds: 7200 });
   });
 
   test("asks before a limit fills a group, and shows its health after each change", async () => {

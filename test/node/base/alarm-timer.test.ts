@@ -14,6 +14,7 @@ beforeEach(() => {
   alarms = [];
   unconfirmed = [];
   const storage = {
+    getAlarm: () => Promise.resolve(null),
     setAlarm: (scheduledTime: number, options: { allowUnconfirmed: boolean }): Promise<void> => {
       alarms.push(scheduledTime);
       unconfirmed.push(options.allowUnconfirmed);
@@ -148,7 +149,9 @@ describe("the alarm", () => {
 test("an alarm that the platform has refused is set again", async () => {
   vi.useFakeTimers({ toFake: ["setTimeout"] });
   const setAlarm = vi.fn<() => Promise<void>>().mockRejectedValueOnce(new Error("quota")).mockResolvedValue();
-  new AlarmTimer({ setAlarm }, new MonotonicClock(() => systemMs)).arm(systemMs + 60_000);
+  new AlarmTimer({ setAlarm, getAlarm: () => Promise.resolve(null) }, new MonotonicClock(() => systemMs)).arm(
+    systemMs + 60_000,
+  );
   await vi.advanceTimersByTimeAsync(20_000);
   vi.useRealTimers();
   expect(setAlarm).toHaveBeenCalledTimes(2);

@@ -92,7 +92,7 @@ class SmallStore {
         machine,
         renewMachine: () => machine,
         clock,
-        timer: new AlarmTimer({ setAlarm }, clock),
+        timer: new AlarmTimer({ setAlarm, getAlarm: () => Promise.resolve(null) }, clock),
         timers: plainTimers,
         calls: {
           call: async (peer, messages) => {

@@ -433,6 +433,7 @@ export class ReferenceStore {
       }
       case "trimSessions":
       case "reclaim":
+      case "expireIdempotency":
       case "stopConversion":
         throw new Error("the reference has no limit of room");
       case "trimIdempotency": {

@@ -40,6 +40,7 @@ test.each<[string, number, CommandBody, Partial<Command>?]>([
   ["a waiter that gives up", 8, { ...waiter, action: "giveUp", slots: 1 }],
   ["a rate limit", 8, { kind: "limit", ...window, action: "take", max: 1, cost: 1 }],
   ["stopping the conversion", 9, { kind: "stopConversion" }],
+  ["expiring idempotency keys", 11, { kind: "expireIdempotency", beforeMs: 1 }],
 ])("%s is allowed from rules %i on", (...[, first, body, more]) => {
   const all = Array.from({ length: newestRules + 1 }, (_, rules) => rules);
   expect(all.filter((rules) => rulesAllow(rules, { body, idempotency: null, ...more }))).toEqual(all.slice(first));

@@ -6,7 +6,7 @@ import { authorRoot, type PrivateKind, privateKindOf, privateKinds } from "../..
 import { BackupClient } from "../backup/backup-client.ts";
 import { fakeBucket } from "../backup/fake-bucket.ts";
 import { FakeNamespace } from "../../group/fake-namespace.ts";
-import { loadClient, loadRelease } from "../../released/nodes.ts";
+import { loadClient, loadRelease, variablesOf } from "../../released/nodes.ts";
 import { asRequest } from "../../support/wait-order.ts";
 
 const [formerClient, formerWorker] = await Promise.all([loadClient("9f29c3bf"), loadRelease("9f29c3bf", "keys")]);
@@ -41,7 +41,13 @@ function clientOf(
   const fetch = (url: string, init: RequestInit): Promise<Response> =>
     worker === "present"
       ? server.send(init.method ?? "GET", url, init)
-      : asRequest(async () => await formerWorker.default.fetch(new Request(url, init), server.nodes.env(variables)));
+      : asRequest(
+          async () =>
+            await formerWorker.default.fetch(
+              new Request(url, init),
+              variablesOf(formerWorker.default, server.nodes.env(variables)),
+            ),
+        );
   return { present, former: formerClient, lenient: lenientClient }[client].connect({
     url: "http://localhost",
     fetch,

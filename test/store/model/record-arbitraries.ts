@@ -161,6 +161,7 @@ export const body: fc.Arbitrary<CommandBody> = fc.oneof(
         ({ kind: "waiter", ...keys, createRevision, action: "giveUp", slots }) as const,
     ),
   fc.record({ kind: constant("trimIdempotency") }),
+  fc.record({ kind: constant("expireIdempotency"), beforeMs: fc.maxSafeNat() }),
   fc.record({ kind: constant("sessionOpen"), ttlMs: fc.integer({ min: 1, max: 604_800_000 }) }),
 );
 

@@ -2,7 +2,7 @@
 
 import { describe, expect, test } from "vitest";
 import { readLogLimits, readRepair } from "../../../src/support/settings/env.ts";
-import { readHistoryLimit } from "../../../src/store/model/retention.ts";
+import { readHistoryLimit, retentionOf } from "../../../src/store/model/retention.ts";
 import { readTiming } from "../../../src/support/settings/timing.ts";
 
 const timing = { heartbeatMs: 50, electionMinMs: 150, electionMaxMs: 300 };
@@ -91,9 +91,21 @@ describe("the limit of the history", () => {
     expect(readHistoryLimit({ RAFT_HISTORY: { keepRevisions: 10 } })).toEqual({ kind: "revisions", revisions: 10 });
   });
 
+  test("of a group replaces the deployment's, but keeps the age of one that has both limits", () => {
+    const both = readHistoryLimit({ RAFT_HISTORY: { keepRevisions: 10, keepMs: 5 } });
+    expect(both).toEqual({ kind: "revisions", revisions: 10, ageMs: 5 });
+    expect(retentionOf({ keepRevisions: 20 }, both)).toEqual({ kind: "revisions", revisions: 20, ageMs: 5 });
+    expect(retentionOf({ keepMs: 7 }, both)).toEqual({
+      kind: "revisions",
+      revisions: Number.MAX_SAFE_INTEGER,
+      ageMs: 7,
+    });
+    expect(retentionOf({ keepRevisions: 20 }, { kind: "age", ageMs: 5 })).toEqual({ kind: "revisions", revisions: 20 });
+    expect(retentionOf({ keepMs: 7 }, { kind: "revisions", revisions: 10 })).toEqual({ kind: "age", ageMs: 7 });
+  });
+
   test.each<[string, unknown, string]>([
     ["a number", 5, "RAFT_HISTORY must be a table"],
-    ["both", { keepMs: 5, keepRevisions: 5 }, "RAFT_HISTORY takes keepRevisions or keepMs, not both"],
     ["an unknown name", { keep: 5 }, "RAFT_HISTORY.keep is unknown. Use keepRevisions, keepMs"],
     ["zero", { keepMs: 0 }, "RAFT_HISTORY.keepMs must be a whole number of at least 1"],
     ["a text", { keepRevisions: "5" }, "RAFT_HISTORY.keepRevisions must be a whole number"],

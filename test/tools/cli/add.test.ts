@@ -104,7 +104,10 @@ test("keeps the regions of nodes that may have data", async () => {
   const { vars } = read(folder, "wrangler.toml");
   await expect(add(folder, { regions: "world" })).rejects.toThrow("already chosen");
   await add(folder);
-  expect(read(folder, "wrangler.toml").vars).toEqual({ ...vars, RAFT_HISTORY: { keepRevisions: 100_000 } });
+  expect(read(folder, "wrangler.toml").vars).toEqual({
+    ...vars,
+    RAFT_HISTORY: { keepRevisions: 100_000, keepMs: 30 * 86_400_000 },
+  });
 });
 
 test("--backups writes no list into the plan of a project that began with a class", async () => {
@@ -177,7 +180,9 @@ test.each([
   });
   await expect(add(folder, { jurisdiction: "eu" })).rejects.toThrow("already chosen");
   expect(await add(folder)).toContain("may have replicated classes");
-  expect(read(folder).env?.["live"]?.vars).toEqual({ RAFT_HISTORY: { keepRevisions: 100_000 } });
+  // A project that has a store keeps its history.
+  const age = !("vars" in settings) && { keepMs: 30 * 86_400_000 };
+  expect(read(folder).env?.["live"]?.vars).toEqual({ RAFT_HISTORY: { keepRevisions: 100_000, ...age } });
 });
 
 test("previews get nodes of their own, also if they are added later", async () => {

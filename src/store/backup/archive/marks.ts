@@ -7,9 +7,10 @@
 
 import { isPlanned } from "../../service/planned-groups.ts";
 import type { ClusterClient } from "../../../group/client/cluster-client.ts";
+import { keepMsOf } from "../../../group/backups/keep-time.ts";
 import { ApiError, returning } from "../../../group/base/errors.ts";
 import type { Target } from "../../../group/base/target.ts";
-import { readHistoryLimit, retentionOf } from "../../model/retention.ts";
+import { readHistoryLimit, retentionOf, timedLimitsOf } from "../../model/retention.ts";
 import { internalPath } from "../../../node/protocol/calls.ts";
 import type { ChangeRequest, GroupMarks, GroupSettings } from "../../../node/protocol/membership.ts";
 
@@ -25,11 +26,12 @@ export async function markSaved(
   settings: GroupSettings,
   savedRevision: number,
 ): Promise<void> {
-  const retention = retentionOf(settings) ?? readHistoryLimit(target.env);
+  const retention = retentionOf(settings, readHistoryLimit(target.env));
   if (retention.kind === "forever" || !isPlanned(target.env, target.group)) return;
   // If the stored mark is behind by at most a tenth of the retention, it delays no compaction. A group with few writes
   // then needs no new mark.
-  const slack = retention.kind === "revisions" ? retention.revisions / 10 : 0;
+  const limits = timedLimitsOf(retention, keepMsOf(target.env));
+  const slack = Math.min(...limits.map((limit) => (limit.kind === "revisions" ? limit.revisions / 10 : 0)));
   const marked = settings.marks?.savedRevision ?? Number.POSITIVE_INFINITY;
   if (Math.abs(savedRevision - marked) > slack) await setMarks(cluster, target, { savedRevision });
 }

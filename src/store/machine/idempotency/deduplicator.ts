@@ -175,6 +175,19 @@ export class Deduplicator {
     this.table.trim(nowMs);
   }
 
+  /** The time of the oldest key outside sessions, or null. */
+  get oldestMs(): number | null {
+    return this.table.oldestMs;
+  }
+
+  trimsOnlyExpired(nowMs: number, beforeMs: number): boolean {
+    return this.table.trimsOnlyExpired(nowMs, beforeMs);
+  }
+
+  expire(nowMs: number, beforeMs: number): void {
+    this.table.expire(nowMs, beforeMs);
+  }
+
   private tableBy(rules: number | undefined): IdempotencyTable {
     if (supports(rules, "keyRuns")) return this.table;
     return supports(rules, "lastingKeys") ? this.tableWithoutRuns : this.firstTable;

@@ -204,17 +204,40 @@ export class IdempotencyTable {
 
   /** Deletes the oldest commands with their keys, a part at a time, except those that may still be repeated. */
   trim(nowMs: number): void {
+    const upToMs = nowMs - repetitionWindowMs;
+    this.deleteUpTo(upToMs, (rows) => this.runs?.rescue(rows, upToMs));
+  }
+
+  /** Like `trim`, but only for expired commands up to `beforeMs`. A run that stays loses its expired keys. */
+  expire(nowMs: number, beforeMs: number): void {
+    const expiredMs = nowMs - idempotencyWindowMs;
+    this.deleteUpTo(Math.min(beforeMs, expiredMs), (rows) => this.runs?.expire(rows, expiredMs));
+  }
+
+  get oldestMs(): number | null {
+    return this.oldest(1)[0]?.time_ms ?? null;
+  }
+
+  /** Whether `trim` would delete only expired keys. Those that a session has moved here count up to `beforeMs`, like the session's own. */
+  trimsOnlyExpired(nowMs: number, beforeMs: number): boolean {
+    return this.oldest(trimLimits.rows).every(({ key, time_ms: timeMs }) =>
+      key.includes("\n", 1) ? timeMs <= beforeMs : (this.runs?.newestMs(key) ?? timeMs) <= nowMs - idempotencyWindowMs,
+    );
+  }
+
+  /** @param rescue is called before the rows are deleted */
+  private deleteUpTo(upToMs: number, rescue: (rows: readonly OldestRow[]) => void): void {
     const { sql, meta } = this;
     const rows = this.oldest(trimLimits.rows);
     let [count, bytes] = [0, 0];
     for (const row of rows) {
-      if (nowMs - row.time_ms < repetitionWindowMs || bytes >= trimLimits.bytes) break;
+      if (row.time_ms > upToMs || bytes >= trimLimits.bytes) break;
       bytes += row.bytes;
       count += 1;
     }
     const [first, last] = [rows[0], rows[count - 1]];
     if (first === undefined || last === undefined) return;
-    this.runs?.rescue(rows.slice(0, count), nowMs - repetitionWindowMs);
+    rescue(rows.slice(0, count));
     sql.exec("DELETE FROM kv_remembered WHERE slot >= ? AND slot <= ?", first.slot, last.slot);
     meta.rememberedBytes -= bytes;
     meta.rememberedFrom = Math.max(meta.rememberedFrom, this.sequenceOf(last.slot) + 1);

@@ -110,7 +110,7 @@ export class KeyRuns {
     this.hasLines ||= kind === "line";
     // A key that is used again every day must not grow its run.
     if (receiptIn(run, number) !== undefined) return false;
-    const added = new ByteWriter().u8(number).u32(slot).u53(timeMs).bytes(fingerprint).bytes(result).finish();
+    const added = encodeReceipt({ number, slot, timeMs, fingerprint, result });
     const receipts = run === undefined ? added : concatenate([added, run.receipts]);
     if (run !== undefined && (slot - run.slot + this.slots) % this.slots <= maxLagShare * this.slots) {
       this.unwritten.set(name, { slot: run.slot, receipts });
@@ -130,6 +130,15 @@ export class KeyRuns {
       const newest = readReceipt(new ByteReader(run.receipts));
       const isNeeded = newest.timeMs > afterMs || /\/\d+$/.test(key);
       if (newest.slot !== run.slot && isNeeded) this.moveToNewest(key, run.receipts);
+      else this.unwritten.delete(key);
+    }
+  }
+
+  /** Like `rescue`, but a run keeps only its keys that are later than `expiredMs`. */
+  expire(rows: readonly { readonly key: string }[], expiredMs: number): void {
+    for (const { key } of rows) {
+      const kept = [...receiptsOf(this.inRow(key))].filter(({ timeMs }) => timeMs > expiredMs);
+      if (kept.length > 0) this.moveToNewest(key, concatenate(kept.map(encodeReceipt)));
       else this.unwritten.delete(key);
     }
   }
@@ -182,6 +191,10 @@ function receiptIn(run: Run | undefined, number: number): Receipt | undefined {
 function* receiptsOf(run: Run | undefined): Generator<NumberedReceipt, void> {
   if (run === undefined) return;
   for (const reader = new ByteReader(run.receipts); reader.remaining > 0;) yield readReceipt(reader);
+}
+
+function encodeReceipt({ number, slot, timeMs, fingerprint, result }: NumberedReceipt): Uint8Array {
+  return new ByteWriter().u8(number).u32(slot).u53(timeMs).bytes(fingerprint).bytes(result).finish();
 }
 
 function readReceipt(reader: ByteReader): NumberedReceipt {

@@ -10,11 +10,11 @@
 import { AppendedRows } from "../../../support/sql/insert-rows.ts";
 import type { Sql, SqlRow } from "../../../support/sql/sql.ts";
 import { repetitionWindowMs } from "../../model/limits.ts";
-import type { Idempotency } from "../../model/model.ts";
+import type { CommandBody, Idempotency } from "../../model/model.ts";
 import type { SessionStatus } from "../../model/query-model.ts";
 import { supports } from "../../model/rules.ts";
 import { equalBytes } from "../../../support/bytes/compare.ts";
-import { ownedBy } from "../../model/session-id.ts";
+import { openedMsOf, ownedBy } from "../../model/session-id.ts";
 import { noAuthor } from "../mvcc/authors.ts";
 import { deletedResult, type EarlierResult } from "./idempotency-table.ts";
 
@@ -108,6 +108,7 @@ export class Sessions {
    * computed again.
    */
   private earliest: number | null | undefined = undefined;
+  private noResultBeforeMs = 0;
 
   constructor(sql: Sql, limits: SessionLimits) {
     this.sql = new AppendedRows(sql, "kv_session_commands", ["session", "key", "sequence", "fingerprint", "result"]);
@@ -210,6 +211,29 @@ export class Sessions {
       return { id, commands, bytes, isIdle: usedMs <= settledMs && last <= upTo };
     });
     return { upTo, sessions };
+  }
+
+  /** Returns the time of the oldest result, or null. One that is later than `beforeMs` may be an earlier time, which needs no scan. */
+  oldestResultMs(beforeMs: number): number | null {
+    if (this.sessions.size === 0) return null;
+    const earliestMs = Math.max(this.noResultBeforeMs, Math.min(...[...this.sessions.keys()].map(openedMsOf)));
+    if (earliestMs > beforeMs) return earliestMs;
+    const timeMs = this.oldestResult()?.timeMs ?? null;
+    this.noResultBeforeMs = timeMs ?? this.noResultBeforeMs;
+    return timeMs;
+  }
+
+  /** Returns the command that deletes the results of one session up to this time, or null if there are none. */
+  trimming(beforeMs: number): CommandBody | null {
+    const oldest = this.oldestResult();
+    if (oldest === undefined || oldest.timeMs > beforeMs) return null;
+    return { kind: "trimSessions", ids: [oldest.id], upTo: (beforeMs + 1) * sequencesPerMs };
+  }
+
+  private oldestResult(): { id: string; timeMs: number } | undefined {
+    const statement = `SELECT session AS id, sequence / ${sequencesPerMs} AS timeMs FROM kv_session_commands
+      WHERE length(result) > 0 ORDER BY sequence LIMIT 1`;
+    return this.sql.exec<{ id: string; timeMs: number }>(statement).toArray()[0];
   }
 
   /** See the command `trimSessions`. The keys stay or the session ends, so no command runs twice. */

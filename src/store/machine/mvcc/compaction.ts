@@ -11,7 +11,7 @@ import type { StoreRefusal } from "../../model/model.ts";
 import type { Change } from "./history.ts";
 import { raiseNumbers } from "../schema.ts";
 import type { StoreParts } from "../store-parts.ts";
-import type { Retention } from "../../model/retention.ts";
+import { type Retention, timedLimitsOf } from "../../model/retention.ts";
 
 /** The most that one command compacts, so that applying it takes little time. */
 interface StepLimits {
@@ -162,6 +162,7 @@ const slackDivisor = 10;
 export class AutoCompaction {
   private readonly parts: StoreParts;
   private readonly retentionNow: () => Retention;
+  private readonly keepMs: number;
   private readonly savedRevision: (() => number | undefined) | undefined;
   /** The time of the first change after the compacted revision. It stays valid until the next compaction. */
   private first: { readonly compactRevision: number; readonly timeMs: number } | null = null;
@@ -173,14 +174,22 @@ export class AutoCompaction {
   private counted: { readonly revisions: number; readonly revision: number } | null = null;
 
   /** @param retention a function returns the present one, which can change */
-  constructor(parts: StoreParts, retention: Retention | (() => Retention), savedRevision?: () => number | undefined) {
+  constructor(
+    parts: StoreParts,
+    retention: Retention | (() => Retention),
+    savedRevision?: () => number | undefined,
+    keepMs = Number.POSITIVE_INFINITY,
+  ) {
+    this.keepMs = keepMs;
     this.savedRevision = savedRevision;
     this.parts = parts;
     this.retentionNow = typeof retention === "function" ? retention : () => retention;
   }
 
+  /** The limit that is due first. */
   private get retention(): Retention {
-    return this.retentionNow();
+    const [first = { kind: "forever" }, second] = timedLimitsOf(this.retentionNow(), this.keepMs);
+    return second === undefined || this.dueMsOf(first) !== null ? first : second;
   }
 
   /**
@@ -193,7 +202,10 @@ export class AutoCompaction {
 
   /** The time at which a compaction is due. Null if there is nothing to compact. */
   get dueMs(): number | null {
-    const { retention } = this;
+    return this.dueMsOf(this.retention);
+  }
+
+  private dueMsOf(retention: Retention): number | null {
     const { timeMs, compactRevision } = this.parts.meta;
     if (compactRevision >= this.maxTarget) return null;
     switch (retention.kind) {

@@ -112,6 +112,8 @@ export const rowFrameBytes = 48;
 /** The size of the smallest row, whose key has one byte. */
 export const minRowBytes = rowFrameBytes + 1;
 
+const maxSearchedRows = 16;
+
 /** Readers see the rows of a pending deletion as if they were written. */
 export class History {
   private readonly sql: AppendedRows;
@@ -225,6 +227,17 @@ export class History {
   replacesRows(after: number): boolean {
     const statement = "SELECT 1 FROM kv_revisions WHERE position > ? AND previous > 0 LIMIT 1";
     return this.sql.exec(statement, after).toArray().length > 0;
+  }
+
+  /**
+   * The first written row after a position that follows an earlier row of its key, or null. It reads few rows, and may return the
+   * last of those instead.
+   */
+  firstReplacement(after: number): PositionRow | null {
+    const statement = `SELECT position, revision, time_ms, previous FROM kv_revisions
+      WHERE position > ? ORDER BY position LIMIT ${maxSearchedRows}`;
+    const rows = this.sql.exec<PositionRow & { previous: number }>(statement, after).toArray();
+    return rows.find(({ previous }) => previous > 0) ?? rows[maxSearchedRows - 1] ?? null;
   }
 
   /** The states that these rows contain, by position. Deleted rows are left out. */

@@ -158,7 +158,7 @@ export class Growth {
     const keysOf = (lease: Lease | undefined): number =>
       lease === undefined ? 0 : leases.countUpTo(lease, deletedRows);
     if (body.kind === "compact" || body.kind === "reclaim") return ofStep;
-    if (body.kind === "trimIdempotency" || body.kind === "trimSessions") return copiedResultBytes;
+    if (["trimIdempotency", "expireIdempotency", "trimSessions"].includes(body.kind)) return copiedResultBytes;
     if (body.kind === "leaseRevoke") return ofKeys(keysOf(leases.find(body.id)));
     if (body.kind === "leaseKeepAlive") return body.ids.length * copiedKeyBytes;
     if (isRenewal(body)) return copiedKeyBytes;

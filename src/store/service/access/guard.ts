@@ -298,6 +298,7 @@ function permitBody(access: Access, { body, idempotency }: Command, leases: Used
     case "compact":
     case "timer":
     case "trimIdempotency":
+    case "expireIdempotency":
     case "reclaim":
     case "stopConversion":
       requireRole(access, "admin", "delete history");

@@ -75,7 +75,7 @@ export async function refuseLossOfSource(store: TimedStore, copy: Copy): Promise
   if (statuses.some(({ store: size }) => size.bytes + addedBytes >= shortAt * size.limit)) {
     throw refusal(copy, `fill the store beyond ${100 * shortAt}%`, "max_bytes");
   }
-  const retention = retentionOf(newest?.status.settings ?? {}) ?? readHistoryLimit(target.env);
+  const retention = retentionOf(newest?.status.settings ?? {}, readHistoryLimit(target.env));
   // An upper bound for the number of pages. A page that ends because of its size has, together with the next page, more
   // than `maxPageBytes`.
   const pages = Math.ceil(keys / maxCopiedKeys + (2 * bytes) / maxPageBytes);

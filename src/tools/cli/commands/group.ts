@@ -57,7 +57,7 @@ export function addGroupCommand(program: Command): void {
     .argument("<name>")
     .option("--nodes <list>", "all its nodes, such as n1:weur,n2:weur,n3:eeur", parseNodes)
     .option("--keep <duration>", "how long to keep the history", parseRetention)
-    .option("--keep-revisions <count>", "how much history to keep instead", parseCount)
+    .option("--keep-revisions <count>", "how many revisions of it to keep", parseCount)
     .option("--max-bytes <size>", "storage limit of each node, such as 500MiB", parseSize)
     .option("--recreate", "reuse the name of a deleted group")
     .option("--partitions <count>", "create or change this many groups, for the client's partition()", parseCount)
@@ -154,12 +154,11 @@ async function print(group: Group, { output }: Context): Promise<void> {
     return;
   }
   const { keep_revisions: revisions, keep_seconds: seconds, max_bytes: limit, nodes } = group;
-  const history =
-    typeof revisions === "number"
-      ? `${formatCount(revisions)} revisions`
-      : typeof seconds === "number"
-        ? formatDuration(seconds * 1000)
-        : "the deployment's default";
+  const limits = [
+    ...(typeof revisions === "number" ? [`${formatCount(revisions)} revisions`] : []),
+    ...(typeof seconds === "number" ? [formatDuration(seconds * 1000)] : []),
+  ];
+  const history = limits.join(", at most ") || "the deployment's default";
   await output.line(`${group.group}: ${group.state}, ${sizeOf(group)}`);
   await output.line(
     `history: ${history}; limit: ${typeof limit === "number" ? formatBytes(limit) : "the deployment's default"}`,

@@ -21,7 +21,11 @@ export async function planForCf(flags: AddFlags, output: Output, leftover: strin
     throw new CliError(message, exitCode.usage, `Omit it, and then see ${guide}`);
   }
   const { layout } = await choose(flags, output, "store");
-  const options = Object.entries({ ...layout, ...(flags.free === true && { free: true }) })
+  const options = Object.entries({
+    ...layout,
+    ...(flags.free === true && { free: true }),
+    ...(leftover === undefined && { historyDays: 30 }),
+  })
     .map(([name, value]) => `${name}: ${JSON.stringify(value).replaceAll(",", ", ")}`)
     .join(", ");
   const lines = `Add these lines to ${cfConfig} yourself, unless it has them:

@@ -6,7 +6,7 @@
  */
 
 import { dirname } from "node:path";
-import { variablesFor } from "../../config/defaults.ts";
+import { existingHistory, variablesFor } from "../../config/defaults.ts";
 import { canAsk } from "../input.ts";
 import type { Output } from "../terminal/output.ts";
 import { type AddFlags, choose } from "./choices.ts";
@@ -48,7 +48,7 @@ export async function planNodes(config: Document<WranglerConfig>, flags: AddFlag
     }
     // An environment that may have replicated classes keeps its shared variables, because those classes read them too.
     // Other environments get a copy of the top level's shared variables if the project already has a store.
-    const own = { RAFT_HISTORY: vars["RAFT_HISTORY"] ?? chosen["RAFT_HISTORY"] };
+    const own = { RAFT_HISTORY: vars["RAFT_HISTORY"] ?? (hasStore ? existingHistory : chosen["RAFT_HISTORY"]) };
     const copied = Object.fromEntries(Object.entries(vars).filter(([name]) => hasStore && isSharedVariable(name)));
     for (const scope of scopes) addNodes(config, scope, shared.includes(scope) ? own : { ...copied, ...own }, isFree);
     return shared.map(

@@ -107,7 +107,8 @@ ${jurisdiction === undefined ? "" : `jurisdiction = "${jurisdiction}"\n`}`;
   }
   const store = `${common}# Only \`raftctl group put NAME\` creates a group beside "default", so a mistyped name creates none.
 RAFT_ACCESS = { createGroupsByUse = false }
-RAFT_HISTORY = { keepRevisions = 100_000 }
+# Replaced and deleted values stay for so many revisions, and at most 30 days.
+RAFT_HISTORY = { keepRevisions = 100_000, keepMs = 2_592_000_000 }
 `;
   const others = `
 # Shows which deploy each node runs.
