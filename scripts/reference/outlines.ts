@@ -159,6 +159,7 @@ export const outlines: readonly Outline[] = [
           "Replicated objects": "listClasses listObjects getObject backUpObject restoreObject acceptEmptyObjects",
           Calls: "callGroup",
           "Tables and dumps": "listTables listRows dump dumpBackup",
+          "Pending work": "listWork retryWork cancelWork",
         },
       },
     ],
@@ -235,7 +236,7 @@ export const outlines: readonly Outline[] = [
           "Replicated classes": "replicate replicas Replicated Replicas Replica ReplicaNamespace ReplicaOptions",
           "Effects and connections": "Effect EffectResult FetchAnswer ConnectOptions Connection",
           "Administer and move objects":
-            "ObjectAdmin ClassAdmin ObjectRestoreChoice movable Moving moveTables guardMove hasMoved movedTo",
+            "ObjectAdmin ClassAdmin ObjectRestoreChoice WorkListOptions WorkPage WorkItem WorkSelection FailingWork movable Moving moveTables guardMove hasMoved movedTo",
         },
       },
     ],

@@ -59,6 +59,7 @@ const sections = {
   "Export and import": "backups",
   "Replicated objects": "objects",
   Tables: "tables",
+  "Pending work": "work",
   "The Worker": "worker",
   Diagnosis: "diagnosis",
 };

@@ -60,6 +60,7 @@ const otherCommands = {
   "calls an object or a state machine, which the store does not have": ["call"],
   "reads tables, which the store does not show": ["tables", "rows", "dump"],
   "is for objects that have pending effects (backups/restore-laws.test.ts)": ["restore --effects"],
+  "steers the work of objects (work/steering.test.ts)": ["work"],
   "uses keys of its own": ["bench", "check"],
   "acts on this machine": ["init", "add", "dev", "grpc-proxy", "login", "logout", "completion", "complete"],
   "selects another source for the same path": [
