@@ -18,7 +18,7 @@ export interface Attempt {
 const attemptKinds = ["returned", "threw", "failed", "impossible"] as const;
 
 /** Why an attempt has failed. */
-export interface Setback {
+export interface FailureCause {
   readonly reason: string;
   /**
    * `outage`: the receiver is down or asks for patience, or a deploy is needed. `error`: the receiver has failed at this
@@ -32,15 +32,15 @@ export interface Setback {
 }
 
 /** Returns the value of a failed attempt. A leader of 0.10.0 converts it to text, so it is an error. */
-export function asFailed({ reason, ...rest }: Setback): Error {
+export function asFailed({ reason, ...rest }: FailureCause): Error {
   return Object.assign(new Error(reason), rest);
 }
 
 /** The value is a text if a leader of 0.10.0 has made the attempt. */
-export function setbackIn(kind: Attempt["kind"], value: unknown): Setback {
+export function causeIn(kind: Attempt["kind"], value: unknown): FailureCause {
   if (kind !== "failed") return { reason: thrownText(value), kind: "final" };
   if (!(value instanceof Error)) return { reason: thrownText(value), kind: "outage" };
-  return { ...(value as Error & Setback), reason: value.message };
+  return { ...(value as Error & FailureCause), reason: value.message };
 }
 
 /** Encodes what came of tries, in their order. */

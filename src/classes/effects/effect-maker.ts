@@ -1,7 +1,7 @@
 /**
  * Tries an effect once: sends its request, its message or its call.
  *
- * The outcome goes into the log. `returned` and `threw` are results for the effect's `then`, and `failed` has a `Setback`.
+ * The outcome goes into the log. `returned` and `threw` are results for the effect's `then`, and `failed` has a `FailureCause`.
  */
 
 import { isClosedObjectError } from "../../group/base/maintenance.ts";
@@ -21,10 +21,10 @@ import type { FetchAnswer, ObjectEffect, PlainRequest, QueueEffect, ServiceEffec
 import { mismatchOf, storeOf } from "./effect-bindings.ts";
 import { keyedArguments } from "./store-calls.ts";
 import { hostRefusal } from "./allowed-hosts.ts";
-import { asFailed, type Attempt, type Setback } from "./attempts.ts";
+import { asFailed, type Attempt, type FailureCause } from "./attempts.ts";
 import type { DueEffect } from "./effect-table.ts";
 import { onceUntilMs } from "./retry-policy.ts";
-import { isRejection, queueSetback, responseSetback, serviceSetback } from "./setbacks.ts";
+import { isRejection, queueCause, responseCause, serviceCause } from "./failure-causes.ts";
 import { ensureName, withName, write } from "../calls/object-calls.ts";
 import { needsName } from "../calls/ids.ts";
 import { groupOf } from "../calls/object-names.ts";
@@ -124,10 +124,10 @@ async function request(effect: PlainRequest, due: DueEffect, env: object): Promi
 }
 
 async function readOutcome(response: Response, { tries, method }: DueEffect): Promise<Outcome> {
-  const setback = responseSetback(response, tries);
-  if (setback !== null || method === null) {
+  const cause = responseCause(response, tries);
+  if (cause !== null || method === null) {
     await response.body?.cancel().catch(() => undefined);
-    if (setback !== null) return failed(setback);
+    if (cause !== null) return failed(cause);
     if (isRejection(response.status)) return impossible(`the server responded with status ${response.status}`);
     return { kind: "returned", value: undefined };
   }
@@ -187,21 +187,21 @@ async function send({ queue, message }: QueueEffect, env: object): Promise<Outco
   if (binding === undefined) return missing(queue);
   // The queue would build its JSON before it refuses it.
   if (measure(message, maxJsonLength).isExcessive) return impossible("the message is too large for a queue");
-  return await inTime(outcomeOfCall(async () => void (await binding.send(message)), queueSetback));
+  return await inTime(outcomeOfCall(async () => void (await binding.send(message)), queueCause));
 }
 
 async function callService({ service, call, args = [] }: ServiceEffect, env: object): Promise<Outcome> {
   const binding = bindingOf(env, service) as Record<string, (...given: readonly unknown[]) => unknown> | undefined;
   if (binding === undefined) return missing(service);
   if (typeof binding[call] !== "function") return outage(`the binding ${service} has no method ${call}()`);
-  return await inTime(outcomeOfCall(() => binding[call]?.(...args), serviceSetback));
+  return await inTime(outcomeOfCall(() => binding[call]?.(...args), serviceCause));
 }
 
-async function outcomeOfCall(call: () => unknown, setbackOf: (error: unknown) => Setback): Promise<Outcome> {
+async function outcomeOfCall(call: () => unknown, causeOf: (error: unknown) => FailureCause): Promise<Outcome> {
   try {
     return { kind: "returned", value: await call() };
   } catch (error) {
-    return failed(setbackOf(error));
+    return failed(causeOf(error));
   }
 }
 
@@ -284,8 +284,8 @@ function outage(reason: string): Outcome {
   return failed({ reason, kind: "outage" });
 }
 
-function failed(setback: Setback): Outcome {
-  return { kind: "failed", value: asFailed({ ...setback, reason: setback.reason.slice(0, 1000) }) };
+function failed(cause: FailureCause): Outcome {
+  return { kind: "failed", value: asFailed({ ...cause, reason: cause.reason.slice(0, 1000) }) };
 }
 
 /** A call that ends later counts as failed, and is repeated. */

@@ -10,7 +10,7 @@
 
 import { type ByteReader, MalformedError } from "../../support/bytes/records.ts";
 import type { Sql } from "../../support/sql/sql.ts";
-import { decodeAttempts, type Setback, setbackIn } from "./attempts.ts";
+import { decodeAttempts, type FailureCause, causeIn } from "./attempts.ts";
 import { asPlain, asStored, type Effect, type EffectResult, targetOf, thenOf } from "./effect.ts";
 import { copyEffects, firstEffectCopy, noteEffect } from "./effect-copies.ts";
 import { type CarriedEffect, type DueEffect, EffectTable, patienceMs, queueStates } from "./effect-table.ts";
@@ -26,7 +26,7 @@ import {
   storedEndMs,
 } from "./retry-policy.ts";
 import type { Schedules } from "./schedules.ts";
-import { activeQueue, argumentsIn, asidePrefix, methodIn, packThen, partsOfQueue, queueOf } from "./stored-names.ts";
+import { activeQueue, thenArguments, asidePrefix, methodIn, packThen, partsOfQueue, queueOf } from "./stored-names.ts";
 import { decodeValue, encodeUpTo } from "../codec/values.ts";
 import { thrownText } from "../base/thrown-text.ts";
 
@@ -60,7 +60,7 @@ const perCommand = { paused: 100, open: 1000 };
 const perLook = { oldest: 100, newest: 20 };
 /** SQLite's rows have at most 2 MB. */
 const maxEffectBytes = 1_000_000;
-const noAnswer: Setback = { reason: "there was no answer", kind: "outage" };
+const noAnswer: FailureCause = { reason: "there was no answer", kind: "outage" };
 
 export class Effects implements Part, EffectQueue {
   readonly table: EffectTable;
@@ -193,7 +193,7 @@ export class Effects implements Part, EffectQueue {
         const first = this.next(target, 0);
         if (first?.number !== number || first.id !== id) return;
         if (kind === "returned") this.end(first, { id, ok: true, value }, command);
-        else if (kind !== "threw" || first.method === null) this.failed(first, setbackIn(kind, value), command);
+        else if (kind !== "threw" || first.method === null) this.failed(first, causeIn(kind, value), command);
         else this.end(first, { id, ok: false, error: errorOf(value), givenUp: false }, command);
       });
     }
@@ -228,7 +228,7 @@ export class Effects implements Part, EffectQueue {
     if (isFirst) this.proceed(target, failure, command);
     this.report(due, "cancelled", failure?.error ?? due.terms.aside?.error ?? "");
     const result: EffectResult = { id, ok: false, error: new Error("The effect was cancelled."), givenUp: true };
-    if (method !== null) this.schedules.add(0, methodIn(method), [result, ...argumentsIn(method)], command);
+    if (method !== null) this.schedules.add(0, methodIn(method), [result, ...thenArguments(method)], command);
   }
 
   /**
@@ -283,12 +283,12 @@ export class Effects implements Part, EffectQueue {
     } else if (isOver(first, earlier, noAnswer, command.timeMs)) this.stop(first, earlier, command);
   }
 
-  private failed(due: DueEffect, setback: Setback, command: CommandContext): void {
+  private failed(due: DueEffect, cause: FailureCause, command: CommandContext): void {
     const earlier = this.table.failures.get(due.target, due.number);
-    const failure = failureAfter(due, earlier, setback, command.timeMs);
-    const { spendsKey = false } = setback;
+    const failure = failureAfter(due, earlier, cause, command.timeMs);
+    const { spendsKey = false } = cause;
     const first = spendsKey ? { ...due, terms: { ...due.terms, spentKeys: (due.terms.spentKeys ?? 0) + 1 } } : due;
-    if (isOver(first, failure, setback, command.timeMs) && this.stop(first, failure, command)) return;
+    if (isOver(first, failure, cause, command.timeMs) && this.stop(first, failure, command)) return;
     if (spendsKey) this.table.setTerms(first, first.terms);
     if (earlier === undefined) this.report(first, "retried", failure.error);
     this.plan(first, failure, command);
@@ -330,11 +330,11 @@ export class Effects implements Part, EffectQueue {
     this.table.remove(first);
     this.proceed(first.target, failure, command);
     if (first.method === null) return;
-    const [method, args] = [methodIn(first.method), [result, ...argumentsIn(first.method)]];
+    const [method, args] = [methodIn(first.method), [result, ...thenArguments(first.method)]];
     const canRun = command.hasMethod(method) && !this.schedules.isPaused(command) && !this.schedules.hasBacklog(method);
     // The method can have changed its arguments before it has thrown.
     const schedule = (): boolean =>
-      this.schedules.tryToAdd(method, [result, ...argumentsIn(first.method ?? "")], command);
+      this.schedules.tryToAdd(method, [result, ...thenArguments(first.method ?? "")], command);
     if (!canRun && schedule()) return;
     command.run(method, args, 0, (cause) => {
       if (schedule() && cause === "space") this.schedules.beginBacklog(method, command);

@@ -1,6 +1,6 @@
 /** Decides when a failed effect is tried again, and when its retries end. */
 
-import type { Setback } from "./attempts.ts";
+import type { FailureCause } from "./attempts.ts";
 import type { PlainEffect } from "./effect.ts";
 import { failedAgain, type Failure } from "./failures.ts";
 
@@ -9,7 +9,7 @@ export interface Terms {
   readonly createdMs?: number;
   /** For how long it is retried from its first attempt. Null if the program has set no limit. */
   readonly withinMs?: number | null;
-  /** How many idempotency keys the receiver has refused for good (`Setback.spendsKey`). */
+  /** How many idempotency keys the receiver has refused for good (`FailureCause.spendsKey`). */
   readonly spentKeys?: number;
   /** Why it was last set aside. An export carries this, unlike the rows of `Failures`. */
   readonly aside?: Omit<Failure, "nextMs">;
@@ -69,7 +69,7 @@ export function isKept({ method, terms }: Retried): boolean {
 export function failureAfter(
   due: Retried,
   earlier: EffectFailure | undefined,
-  { reason, kind, retryAfterMs = 0 }: Setback,
+  { reason, kind, retryAfterMs = 0 }: FailureCause,
   timeMs: number,
 ): EffectFailure {
   const { withinMs = -Infinity } = due.terms;
@@ -88,7 +88,7 @@ export function failureAfter(
 }
 
 /** Whether the effect gets no further attempt after this failure. */
-export function isOver(due: Retried, failure: EffectFailure, { kind }: Setback, timeMs: number): boolean {
+export function isOver(due: Retried, failure: EffectFailure, { kind }: FailureCause, timeMs: number): boolean {
   if (kind === "final" || timeMs >= (failure.endsMs ?? Infinity)) return true;
   return kind === "error" && isKept(due) && failure.erringMs >= maxErringMs;
 }

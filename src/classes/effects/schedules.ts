@@ -21,7 +21,7 @@ import { type Change, changeOf } from "../tables/change.ts";
 import { thrownText } from "../base/thrown-text.ts";
 import { firstCopyId, firstEffectCopy } from "./effect-copies.ts";
 import { failedAgain, type Failure, Failures } from "./failures.ts";
-import { argumentsIn, methodIn } from "./stored-names.ts";
+import { thenArguments, methodIn } from "./stored-names.ts";
 
 /** The most methods that one command of the timer runs, so that other calls come in between. */
 const methodsPerCommand = 20;
@@ -366,7 +366,7 @@ export class Schedules implements Part {
     const earlier = this.failuresOf(id).get(nameOf(id), firstDueMs(row));
     if (earlier !== undefined) this.failuresOf(id).delete(nameOf(id));
     // 0.10.0 schedules the result of an effect under the packed name of its `then`.
-    const args = [...(decodeValue(new Uint8Array(row.args)) as readonly unknown[]), ...argumentsIn(row.method)];
+    const args = [...(decodeValue(new Uint8Array(row.args)) as readonly unknown[]), ...thenArguments(row.method)];
     command.run(methodIn(row.method), args, row.time_ms, (cause, error) => {
       const waitMs = cause === "space" ? this.awaitSpace(row, command) : this.postpone(row, command);
       this.noteFailure(row, failedAgain(earlier, thrownText(error), command.timeMs, waitMs));

@@ -46,7 +46,7 @@ export function methodIn(packed: string): string {
   return packed.startsWith(thenPrefix) ? packed.slice(thenPrefix.length, packed.lastIndexOf(" ")) : packed;
 }
 
-export function argumentsIn(packed: string): readonly unknown[] {
+export function thenArguments(packed: string): readonly unknown[] {
   if (!packed.startsWith(thenPrefix)) return [];
   return decodeValue(Uint8Array.fromBase64(packed.slice(packed.lastIndexOf(" ") + 1))) as readonly unknown[];
 }

@@ -12,7 +12,7 @@ import { decodeValue } from "../codec/values.ts";
 import { type DueEffect, type EffectTable, queueStates } from "./effect-table.ts";
 import type { Failure } from "./failures.ts";
 import type { PlannedCall, Schedules } from "./schedules.ts";
-import { argumentsIn, asidePrefix, isAside, methodIn, partsOfQueue } from "./stored-names.ts";
+import { thenArguments, asidePrefix, isAside, methodIn, partsOfQueue } from "./stored-names.ts";
 
 /** The name of the library's read that lists work, and of its write that steers it. No class can have such a method. */
 export const workMethod = "#work";
@@ -65,8 +65,8 @@ export function listedItem({ item, source }: Found, hasDetails: boolean): WorkIt
   const { method } = source;
   const details =
     "effect" in source
-      ? { ...source.effect, ...(method !== null && { then: [methodIn(method), ...argumentsIn(method)] }) }
-      : source.id > 0 && [...(decodeValue(source.args) as unknown[]), ...argumentsIn(source.method)];
+      ? { ...source.effect, ...(method !== null && { then: [methodIn(method), ...thenArguments(method)] }) }
+      : source.id > 0 && [...(decodeValue(source.args) as unknown[]), ...thenArguments(source.method)];
   return details === false ? item : { ...item, details: previewOf(details) };
 }
 

@@ -10,10 +10,10 @@ import { type AnyGroupRequest, anyGroupResource, requireOperator } from "../look
 
 export const workRoutes = [
   anyGroupResource("/work", { GET: { query: ["failing", "target", "id", "details", "after", "limit"], handle: list } }),
-  anyGroupResource("/work/retry", {
+  anyGroupResource("/retry-work", {
     POST: { query: ["id", "target", "all"], handle: (group) => steer(group, "retry") },
   }),
-  anyGroupResource("/work/cancel", {
+  anyGroupResource("/cancel-work", {
     POST: { query: ["id", "target", "all", "pending"], handle: (group) => steer(group, "cancel") },
   }),
 ];

@@ -66,14 +66,14 @@ export function workDescription(): ResourceDescription {
         ),
         errors,
       },
-      "POST /work/retry": {
+      "POST /retry-work": {
         id: "retryWork",
         summary: "Retries failed work now. An effect that was set aside returns to the end of its lane.",
         query: selection,
         answers: changed,
         errors,
       },
-      "POST /work/cancel": {
+      "POST /cancel-work": {
         id: "cancelWork",
         summary: "Cancels work. The `then` of an effect gets a failed result.",
         query: { ...selection, pending: described(boolean, "Also cancels the items that have not failed.") },

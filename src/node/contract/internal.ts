@@ -1,6 +1,5 @@
 /** The hooks that only this package's own state machines define, and that it does not export. */
 
-import type { FailingWork } from "../protocol/work.ts";
 import type { StateMachine } from "../state-machine.ts";
 import type { RemainsHooks } from "./remains.ts";
 
@@ -81,7 +80,7 @@ interface ClassHooks {
   awaitRows?(): void;
 
   /** Shown in a node's status. It is cached, so it can be read at every turn. */
-  readonly failingWork?: FailingWork | undefined;
+  readonly failingWork?: WorkFailures | undefined;
 
   /** The first of the `startSteps` of a replicated class that has not succeeded, and its exception if it has failed. */
   readonly startup?: {
@@ -107,6 +106,13 @@ export type FailingSchedule = {
   readonly id?: number;
   /** When it was first due, in milliseconds since 1970. */
   readonly sinceMs: number;
+};
+
+/** The protocol's `FailingWork`, which this contract can't import. */
+type WorkFailures = Readonly<Record<"failing" | "setAside" | "waiting" | "sinceMs", number>> & {
+  readonly kind: "effect" | "schedule" | "alarm";
+  readonly target: string;
+  readonly error: string;
 };
 
 /** Something that a replicated class is not allowed to do, and of which no caller got the error. */

@@ -2,21 +2,21 @@
 
 import { afterEach, expect, test, vi } from "vitest";
 import type { PlainEffect } from "../../../src/classes/effects/effect.ts";
-import { setbackIn } from "../../../src/classes/effects/attempts.ts";
-import { responseSetback } from "../../../src/classes/effects/setbacks.ts";
+import { causeIn } from "../../../src/classes/effects/attempts.ts";
+import { responseCause } from "../../../src/classes/effects/failure-causes.ts";
 import { tryEffect } from "../../../src/classes/effects/effect-maker.ts";
 import { decodeValue } from "../../../src/classes/codec/values.ts";
 
 afterEach(() => vi.unstubAllGlobals());
 
 const id = "5e1f0e57-0000-4000-8000-000000000000";
-/** Returns the kind of the result or of the setback, and the value or the reason. */
+/** Returns the kind of the result or of the cause, and the value or the reason. */
 async function attempt(effect: PlainEffect, env: object, tries = 1): Promise<readonly [string, unknown]> {
   const due = { target: "t", number: 1, id, effect, endsMs: Date.now() + 1000, tries, terms: {}, method: "got" };
   const { kind, value } = await tryEffect(due, env);
   if (kind !== "failed") return [kind, decodeValue(value)];
-  const setback = setbackIn(kind, decodeValue(value));
-  return [setback.kind, setback.reason];
+  const cause = causeIn(kind, decodeValue(value));
+  return [cause.kind, cause.reason];
 }
 
 /** Answers all requests in place of the network, and keeps them. */
@@ -62,7 +62,7 @@ test.each([408, 409, 425, 429, 500, 503])("status %d is tried again", async (sta
 
 test("Retry-After has seconds or a date, and is ignored if it has neither", () => {
   const waitMs = (value: string) =>
-    responseSetback(new Response(null, { status: 503, headers: { "retry-after": value } }), 1)?.retryAfterMs;
+    responseCause(new Response(null, { status: 503, headers: { "retry-after": value } }), 1)?.retryAfterMs;
   expect(["600", "0", "soon", "", "9".repeat(400)].map(waitMs)).toEqual([
     600_000,
     0,
@@ -125,7 +125,7 @@ test("another object is not called any more when it may have forgotten the first
   const endsMs = Date.now() - 3_600_000;
   const due = { target: "t", number: 1, id, effect, endsMs, tries: 2, terms: {}, method: null };
   const { kind, value } = await tryEffect(due, { OBJECT });
-  expect([setbackIn(kind, decodeValue(value)).kind, called]).toEqual(["final", []]);
+  expect([causeIn(kind, decodeValue(value)).kind, called]).toEqual(["final", []]);
 });
 
 test.each([

@@ -194,16 +194,10 @@ test("a list wakes no idle object, and creates none", () =>
     });
     expect([await state(), before[0]?.[0]]).toEqual([before, true]);
     expect(await world.http("groups/ROOM%2Fnone/work")).toMatchObject({ status: 404 });
-    for (const query of [
-      "?after=x",
-      "?limit=1001",
-      "/retry",
-      "/retry?all=",
-      "/retry?all=true&pending=true",
-      "/cancel?id=1&target=x",
-    ]) {
-      const method = query.startsWith("/") ? "POST" : "GET";
-      expect([query, (await world.http(`groups/ROOM%2Fgig/work${query}`, method)).status]).toEqual([query, 400]);
+    const wrong = ["work?after=x", "work?limit=1001", "retry-work", "retry-work?all=", "cancel-work?id=1&target=x"];
+    for (const path of [...wrong, "retry-work?all=true&pending=true"]) {
+      const { status } = await world.http(`groups/ROOM%2Fgig/${path}`, path.startsWith("work") ? "GET" : "POST");
+      expect([path, status]).toEqual([path, 400]);
     }
     await expect(world.shop((shop) => shop.$admin.cancelWork({ targets: "x" } as never))).rejects.toThrow(
       "Unknown option",

@@ -1,7 +1,7 @@
 /** Tells an outage of an effect's receiver from its failure at this one effect. */
 
 import { thrownText } from "../base/thrown-text.ts";
-import type { Setback } from "./attempts.ts";
+import type { FailureCause } from "./attempts.ts";
 
 /**
  * The status 409 is retried only for this many tries. It may mean that an earlier try is still running at the server
@@ -12,7 +12,7 @@ const triesInConflict = 5;
 const maxRetryAfterMs = 7 * 86_400_000;
 
 /** Returns null if the response is the effect's result. */
-export function responseSetback({ status, headers }: Response, tries: number): Setback | null {
+export function responseCause({ status, headers }: Response, tries: number): FailureCause | null {
   const retryAfterMs = retryAfterMsOf(headers);
   // Cloudflare answers with 520 to 530 if it can't reach the server.
   const isOutage = [408, 425, 429, 502, 503, 504].includes(status) || (status >= 520 && status <= 530);
@@ -36,7 +36,7 @@ function retryAfterMsOf(headers: Headers): number | undefined {
 }
 
 /** The error is the service's own, unless the platform marks it, or a deploy has to add the method or the entrypoint. */
-export function serviceSetback(error: unknown): Setback {
+export function serviceCause(error: unknown): FailureCause {
   const reason = thrownText(error);
   const { retryable, overloaded } = Object(error) as { readonly retryable?: unknown; readonly overloaded?: unknown };
   const isOfPlatform = /Network connection lost|internal error; reference|does not implement|no such entrypoint/i;
@@ -44,7 +44,7 @@ export function serviceSetback(error: unknown): Setback {
 }
 
 /** A queue runs no code of the user, so it is down unless it objects to the message. */
-export function queueSetback(error: unknown): Setback {
+export function queueCause(error: unknown): FailureCause {
   const reason = thrownText(error);
   return {
     reason,
