@@ -12,9 +12,9 @@ import { startCluster } from "../src/tools/local/testing.ts";
 import { cleanUpAtExit, newFolder } from "./bench/scratch.ts";
 
 cleanUpAtExit();
-let requests = 0;
+const seen = { requests: 0 };
 await using provider = createServer((_, response) => {
-  requests += 1;
+  seen.requests += 1;
   response.writeHead(503, { "retry-after": "3000" }).end();
 }).listen(Number(process.env["PORT"] ?? 0), "127.0.0.1");
 await once(provider, "listening");
@@ -40,21 +40,20 @@ for (const [count, hasLanes] of [
   const admin = new RaftAdmin(connect({ url: `${cluster.url}/raft`, group: `SHOP/${name}`, timeoutMs: 120_000 }));
   const failing = hasLanes ? count : 1;
   const allFailed = async (): Promise<void> => {
-    for (let left = failing; left > 0; await setTimeout(500)) left = failing - requests;
-    requests = 0;
+    for (let left = failing; left > 0; await setTimeout(500)) left = failing - seen.requests;
+    seen.requests = 0;
     await setTimeout(1000);
   };
   const time = async <Result>(what: string, work: () => Promise<Result>): Promise<Result> => {
     const startMs = performance.now();
     const result = await work();
-    console.log(`${what}, ${count} effects in ${failing} lanes: ${(performance.now() - startMs).toFixed(0)} ms`);
+    const tookMs = (performance.now() - startMs).toFixed(0);
+    console.log(`${what}, ${count} effects in ${failing} lanes: ${tookMs} ms, in term ${(await admin.status()).term}`);
     return result;
   };
   const response = await cluster.fetch("/", { method: "POST", body: JSON.stringify({ name, count, hasLanes }) });
   assert(response.ok, await response.text());
   await time("the first attempts", allFailed);
-  const terms = async (): Promise<unknown> => (await admin.status()).term;
-  const term = await terms();
   const { items } = await time("a page", () => admin.listWork());
   await time("a page of failing ones", () => admin.listWork({ failing: true }));
   await time("all pages", async () => {
@@ -67,13 +66,12 @@ for (const [count, hasLanes] of [
   });
   await time("retry one", () => admin.retryWork({ id: items[0]?.id }));
   await setTimeout(1000);
-  requests = 0;
+  seen.requests = 0;
   assert.equal((await time("retry a target", () => admin.retryWork({ target }))).count, failing);
-  await allFailed();
+  await time("the second attempts", allFailed);
   await time("cancel one", () => admin.cancelWork({ id: items.at(-1)?.id }));
   const cancelled = await time("cancel a target", () => admin.cancelWork({ target, pending: true }));
   assert.equal(cancelled.count, count - 1);
   await setTimeout(1000);
-  requests = 0;
-  console.log(`elections: ${Number(await terms()) - Number(term)}`);
+  seen.requests = 0;
 }

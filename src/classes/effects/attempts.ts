@@ -40,7 +40,13 @@ export function asFailed({ reason, ...rest }: FailureCause): Error {
 export function causeIn(kind: Attempt["kind"], value: unknown): FailureCause {
   if (kind !== "failed") return { reason: thrownText(value), kind: "final" };
   if (!(value instanceof Error)) return { reason: thrownText(value), kind: "outage" };
-  return { ...(value as Error & FailureCause), reason: value.message };
+  const cause = value as Error & FailureCause;
+  return {
+    reason: value.message,
+    kind: cause.kind,
+    retryAfterMs: cause.retryAfterMs,
+    spendsKey: cause.spendsKey === true,
+  };
 }
 
 /** Encodes what came of tries, in their order. */

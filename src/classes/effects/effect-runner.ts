@@ -81,18 +81,18 @@ export class EffectRunner {
   /** Begins with the effects that are due. */
   check(queue = this.queue): void {
     this.queue = queue;
-    if (queue === null || !this.host.leads() || !this.hasSlot) return;
+    if (queue === null || !this.host.leads() || !this.hasSlot()) return;
     const open = this.read(() => queue.targets()) ?? [];
     // The lanes of a slow target must not take every call that becomes free.
     for (const mayShare of [false, true]) {
       for (const target of open) {
-        if (!this.hasSlot) return;
+        if (!this.hasSlot()) return;
         if (!this.busy.has(target) && (mayShare || !this.isCalled(target))) this.proceed(target);
       }
     }
   }
 
-  private get hasSlot(): boolean {
+  private hasSlot(): boolean {
     return this.busy.size < this.host.maxTargets();
   }
 

@@ -169,12 +169,7 @@ export class Effects implements Part, EffectQueue {
     }
     for (const { target, tries } of table.queues("paused", perCommand.paused, command.clusterMs)) {
       command.afterMethods(() => {
-        if (command.isFull) return;
-        const failure = this.failureIn(target);
-        const first = failure !== undefined && endsInPause(failure) ? this.next(target, 0) : null;
-        if (first === null || failure === undefined) table.open(target, tries + 1, command);
-        else if (!this.stop(first, failure, command))
-          this.plan(first, { ...failure, nextMs: failure.notBeforeMs ?? 0 }, command);
+        if (!command.isFull) this.endPause(target, tries, command);
       });
     }
   }
@@ -272,6 +267,14 @@ export class Effects implements Part, EffectQueue {
 
   private failureIn(target: string): EffectFailure | undefined {
     return this.table.failures.get(target, this.table.firstNumber(target) ?? 0);
+  }
+
+  private endPause(target: string, tries: number, command: CommandContext): void {
+    const failure = this.failureIn(target);
+    const first = failure !== undefined && endsInPause(failure) ? this.next(target, 0) : null;
+    if (first === null || failure === undefined) return this.table.open(target, tries + 1, command);
+    if (!this.stop(first, failure, command))
+      this.plan(first, { ...failure, nextMs: failure.notBeforeMs ?? 0 }, command);
   }
 
   /** The leaders make no effects, or crash at a result. The first effect of this queue then counts as failing. */

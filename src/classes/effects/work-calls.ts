@@ -61,14 +61,19 @@ export async function steerWork(
     const call = withNewId(target, { method: workMethod, args: [{ ...steering, after } satisfies Steering] });
     const steered = await write(target, call)
       .then((result) => valueIn(result) as Steered)
-      .catch((error: unknown) => {
-        if (count === 0 || !(error instanceof ApiError)) throw error;
-        const message = `${error.message} ${count} items were changed before that. Repeat the call for the others.`;
-        throw new ApiError(error.code, message, { ambiguous: true });
-      });
+      .catch(afterChanging(count));
     [count, after] = [count + steered.count, steered.next];
   } while (after !== null);
   return { count };
+}
+
+/** Returns a function that adds to an error what the earlier writes have done. */
+function afterChanging(count: number): (error: unknown) => never {
+  return (error) => {
+    if (count === 0 || !(error instanceof ApiError)) throw error;
+    const message = `${error.message} ${count} items were changed before that. Repeat the call for the others.`;
+    throw new ApiError(error.code, message, { ambiguous: true });
+  };
 }
 
 function valueIn(result: CallResult): unknown {
@@ -81,7 +86,7 @@ function valueIn(result: CallResult): unknown {
 }
 
 function checked<Options extends object>(options: Options, types: Readonly<Record<string, string>>): Options {
-  if (typeof options !== "object" || options === null) throw invalid("The options must be an object.");
+  if (Object(options) !== options) throw invalid("The options must be an object.");
   for (const [name, value] of Object.entries(options)) {
     if (!Object.hasOwn(types, name)) throw invalid(`Unknown option \`${name}\`. Use ${Object.keys(types).join(", ")}.`);
     if (value !== undefined && typeof value !== types[name]) throw invalid(`\`${name}\` must be a ${types[name]}.`);

@@ -62,12 +62,17 @@ export function findWork(
 
 export function listedItem({ item, source }: Found, hasDetails: boolean): WorkItem {
   if (!hasDetails) return item;
-  const { method } = source;
-  const details =
-    "effect" in source
-      ? { ...source.effect, ...(method !== null && { then: [methodIn(method), ...thenArguments(method)] }) }
-      : source.id > 0 && [...(decodeValue(source.args) as unknown[]), ...thenArguments(source.method)];
-  return details === false ? item : { ...item, details: previewOf(details) };
+  if (!("effect" in source)) {
+    if (source.id <= 0) return item;
+    return {
+      ...item,
+      details: previewOf([...(decodeValue(source.args) as unknown[]), ...thenArguments(source.method)]),
+    };
+  }
+  const { effect, method } = source;
+  const then = method === null ? undefined : [methodIn(method), ...thenArguments(method)];
+  // oxlint-disable-next-line unicorn/no-thenable -- it names a method
+  return { ...item, details: previewOf({ ...effect, then }) };
 }
 
 function* stepsOf({ effects: { table }, schedules }: WorkParts, query: WorkQuery, timeMs: number): Generator<Step> {
@@ -97,8 +102,9 @@ function* effectSteps(table: EffectTable, from: Position, query: WorkQuery, time
   const isOfAside = section === sections.aside;
   const onlyFirst = query.failing === true && !isOfAside;
   const names = onlyFirst ? table.failures : table;
+  const start = first === "" && isOfAside ? asidePrefix : first;
   // A zero byte makes the next possible name.
-  for (let name = names.nameFrom(first || (isOfAside ? asidePrefix : "")); name; name = names.nameFrom(`${name}\0`)) {
+  for (let name = names.nameFrom(start); name !== undefined; name = names.nameFrom(`${name}\0`)) {
     if (isOfAside && !isAside(name)) return;
     const { target } = partsOfQueue(name);
     let due =

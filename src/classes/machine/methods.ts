@@ -373,13 +373,13 @@ export class Methods {
       if (!args.every((step) => "isCheck" in (step as ImportStep))) object.instances.drop("restore");
       return { code: this.importing(command, sql), instance: new Instance() };
     }
-    const steering = method === workMethod && command !== undefined && this.steering(command);
-    const code = steering || object.methodOf(method);
+    const steers = method === workMethod && command !== undefined;
+    const code = steers ? this.steering(command) : object.methodOf(method);
     if (code === undefined) throw missingMethod(method);
     if (isHalfRestored(partTables)) throw halfRestored();
     if (isVacant(partTables)) throw notHere();
     // An operator can cancel work even if the constructor throws.
-    if (steering) return { code, instance: new Instance() };
+    if (steers) return { code, instance: new Instance() };
     return { code, instance: yield* command === undefined ? this.reader(moment) : this.writer(moment, command) };
   }
 

@@ -45,7 +45,7 @@ export class EffectList {
   add(page: Page): void {
     for (const { id, target, method } of effectsIn(page)) {
       if ((this.count += 1) > maxListed.facts) continue;
-      this.first.push({ id, target: partsOfQueue(target).target, method: method && methodIn(method) });
+      this.first.push({ id, target: partsOfQueue(target).target, method: method === null ? null : methodIn(method) });
     }
   }
 

@@ -49,7 +49,8 @@ test.each(seedsUpTo(2))("each effect is delivered in the order of its lane, or i
       const waiting = items.reduce((sum, one) => sum + (one.state === "failing" ? one.behind : 0), 0);
       const sinceMs = Math.min(...items.map((one) => one.failingSinceMs ?? Infinity));
       const expected = { failing: count("failing"), setAside: count("set_aside"), waiting, sinceMs };
-      expect(summary).toEqual(sinceMs === Infinity ? undefined : expect.objectContaining(expected));
+      expect(summary ?? { failing: 0, setAside: 0, waiting: 0, sinceMs: Infinity }).toMatchObject(expected);
+      expect(summary === undefined).toBe(sinceMs === Infinity);
     }
     const [aside, notes] = [await world.work({ failing: true }), await world.shop((shop) => shop.notes())];
     for (const [at, { name, lane, receiver, hasThen }] of orders.entries()) {
@@ -58,8 +59,8 @@ test.each(seedsUpTo(2))("each effect is delivered in the order of its lane, or i
       expect([name, world.paid.has(name)]).toEqual([name, isPaid]);
       expect(aside.some(({ id }) => id === ids[at])).toBe(isRejected && !hasThen);
       const result = isPaid || receiver === "refusing" ? "ok" : "The effect was abandoned";
-      const own = notes.filter((note) => String(note).startsWith(name));
-      expect(own).toEqual(hasThen ? [expect.stringContaining(result)] : []);
+      const own = notes.filter((note) => note.startsWith(name));
+      expect(own.map((note) => note.includes(result))).toEqual(hasThen ? [true] : []);
       const inLane = world.requests.filter(({ order }) => orders[Number(order.slice(1))]?.lane === lane);
       expect(inLane.map(({ order }) => order)).toEqual(inLane.map(({ order }) => order).toSorted());
       const early = inLane.filter(({ atMs }, position) => {
@@ -149,20 +150,17 @@ test.each(["export", "backup", "maintenance"])(
       const before = await shape("gig");
       expect(before).toHaveLength(3);
       if (way === "maintenance") world.closeFor("all");
-      if (way === "export") {
-        const exported = await world.shop((shop) => shop.$admin.export());
-        for (const name of ["copy", "gig"])
-          await world.shop((shop) => shop.$admin.restore(exported, { effects: "send" }), name);
-        expect(await shape("copy")).toEqual(before);
-        await world.shop((shop) => shop.$admin.delete(), "copy");
-      } else {
-        await world.backUp();
-        await world.shop((shop) => shop.$admin.delete());
-        expect(await world.restore(way === "backup" ? "name=gig&effects=send" : "name=gig")).toMatchObject({
-          status: 200,
-        });
-        world.closeFor("false");
-      }
+      const exported = way === "export" ? await world.shop((shop) => shop.$admin.export()) : null;
+      const restore = async (): Promise<unknown> =>
+        exported === null
+          ? await world.restore(way === "backup" ? "name=gig&effects=send" : "name=gig")
+          : await world.shop((shop) => shop.$admin.restore(exported, { effects: "send" }));
+      await world.backUp();
+      await world.shop((shop) => shop.$admin.delete());
+      // The second one adds nothing.
+      await restore();
+      await restore();
+      world.closeFor("false");
       await world.sleep(10 * minute);
       expect(await shape("gig")).toEqual(before);
       world.respond = () => ({});

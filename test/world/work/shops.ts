@@ -7,6 +7,7 @@ import { Rooms } from "../backups/backed-up-rooms.ts";
 
 export const payments = "https://pay.example.com/charges";
 
+// oxlint-disable-next-line typescript/explicit-module-boundary-types -- the class has no name outside
 export function shopOn({ Replicated }: Pick<typeof present, "Replicated">) {
   return class Shop extends Replicated<{ readonly BROKEN?: { readonly is: () => boolean } }> {
     override onCreate(): void {
@@ -38,8 +39,8 @@ export function shopOn({ Replicated }: Pick<typeof present, "Replicated">) {
       this.note(`${String(order)} ${result.ok ? "ok" : result.error.message}`);
     }
 
-    notes(): unknown[] {
-      return Array.from(this.sql.exec("SELECT text FROM notes"), ({ text }) => text);
+    notes(): string[] {
+      return Array.from(this.sql.exec("SELECT text FROM notes"), ({ text }) => text as string);
     }
 
     async erase(): Promise<void> {

@@ -16,7 +16,7 @@ test("raftctl shows the payment that holds up five others, and cancels only that
   play(new Shops(), async (world) => {
     world.refuses = (order) => order === "bad";
     const orders = ["bad", "a", "b", "c", "d", "e"];
-    const [id] = await world.shop((shop) => shop.ask(...orders.map((order) => pay(`${order}`, telling(order)))));
+    const [id] = await world.shop((shop) => shop.ask(...orders.map((order) => pay(order, telling(order)))));
     await world.sleep(6 * minute);
     expect(await world.summary()).toMatchObject({
       failing: 1,
@@ -147,7 +147,9 @@ test("a call of another object waits for its method, is set aside if that throws
   play(new Shops(), async (world) => {
     await world.shop((shop) => shop.ask({ object: "ROOM", name: "cart", call: "add", args: ["paid"] }));
     await world.sleep(61 * minute);
-    expect(await world.work()).toMatchObject([{ state: "failing", error: expect.stringContaining("no method add()") }]);
+    expect(await world.work()).toMatchObject([
+      { state: "failing", error: expect.stringContaining("no method add()") as string },
+    ]);
     class Later extends Shop {
       add(text: string): void {
         this.note(text);

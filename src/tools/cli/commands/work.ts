@@ -35,15 +35,15 @@ export function addWorkCommand(program: Command): void {
   const work = program
     .command("work")
     .description("list, retry and cancel the effects, schedules and alarms of objects");
-  const add = <Flags>(
+  const add = (
     name: string,
-    action: (objects: Objects, flags: Flags, command: Command) => Promise<void>,
+    action: (objects: Objects, flags: ListFlags & SteerFlags, command: Command) => Promise<void>,
   ): Command =>
     work
       .command(name, { isDefault: name === "list" })
       .argument("[class]", "the name of its binding, such as EVENT")
       .argument("[object]", "its name, or --group EVENT/gig; default: all with failing work")
-      .action(async (className: string | undefined, object: string | undefined, flags: Flags, command: Command) => {
+      .action(async (className: string | undefined, object: string | undefined, flags: object, command: Command) => {
         await action(await objectsOf(command, className, object), flags, command);
       });
   add("list", list)
@@ -55,7 +55,7 @@ export function addWorkCommand(program: Command): void {
     .option("--limit <count>", "at most this many items, or objects of a class (default: 100, 0 for all)", parseCount)
     .option("--after <cursor>", "continue a list that was cut short");
   const addSteering = (action: "retry" | "cancel"): Command =>
-    add<SteerFlags>(action, (...given) => steer(action, ...given))
+    add(action, (...given) => steer(action, ...given))
       .option("--id <id>", "this item")
       .option("--target <target>", `all that fail at this target, ${targetHelp}`)
       .option("--all", "all that fail");
