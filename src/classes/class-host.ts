@@ -9,7 +9,7 @@
  */
 
 import { areObjectsClosed, closedObjectError } from "../group/base/maintenance.ts";
-import { type Env, isNamespace } from "../support/settings/env.ts";
+import { type Env, isNamespace, readMembers } from "../support/settings/env.ts";
 import { log, type LogLine } from "../node/metrics/log-lines.ts";
 import type { SqlValue } from "../support/sql/sql.ts";
 import { nextEvent } from "../support/platform/observed.ts";
@@ -169,10 +169,18 @@ export class ClassHost<Started extends Engine = Engine> {
       // Dropping an instance closes its sockets. The first machine after a start must not do that, because it finds the
       // rows that the last instance has left. So the callback is set only once that machine is constructed.
       this.instances.onReset = () => this.engine.reset?.();
+      if (this.machine.isBehind && this.machine.firstUse.isUnchecked) void this.checkEarly(object, nodeId);
       return this.machine;
     });
     this.engine.attach?.(this.node);
     const object = this.asReplicatedClass();
+  }
+
+  /** The first member usually wins a new group's election, so it asks the bucket meanwhile. The first command gets any error. */
+  private async checkEarly({ elsewhere }: ReplicatedClass, nodeId: string): Promise<void> {
+    const check = (): Promise<void> | undefined =>
+      readMembers(this.env)[0]?.id === nodeId ? elsewhere?.requireStart() : undefined;
+    await Promise.try(check).catch(() => undefined);
   }
 
   /** A wrapper of the class can derive another context for each instance. See `ofPlatform`. */

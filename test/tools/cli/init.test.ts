@@ -64,6 +64,11 @@ test("a jurisdiction restricts the nodes and the bucket, also in staging", async
   expect(readRepair(project.vars)?.spareRegions).toEqual(["weur", "eeur"]);
 });
 
+test("--replicated takes a jurisdiction", async () => {
+  const { vars } = await init("inside", { replicated: true, jurisdiction: "eu" });
+  expect(vars).toMatchObject({ RAFT_JURISDICTION: "eu" });
+});
+
 test("--replicated writes a class with a page and a test", async () => {
   const { vars } = await init("notes", { replicated: true, regions: "world", from: "github:some/fork" });
   expect(readMembers(vars)).toHaveLength(5);
