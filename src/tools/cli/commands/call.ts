@@ -3,7 +3,7 @@
 import { randomUUID } from "node:crypto";
 import type { Command } from "commander";
 import { type GroupCall, type GroupCallResult, RaftError } from "../../../client/index.ts";
-import { plural } from "../../../support/format.ts";
+import { formatCount, plural } from "../../../support/format.ts";
 import { parseForJson } from "../../../support/json/exact-json.ts";
 import { fromBytes, type Notation, toBytes } from "../bytes.ts";
 import { type Context, contextOf, parseName, show, untilInterrupted } from "../context.ts";
@@ -140,7 +140,7 @@ async function callEach(command: Command, binding: string, flags: CallFlags, cal
     }
   };
   await inLanes(groups, visit, binding);
-  context.output.note(`${binding}: ${done} of ${plural(groups.length, "group")} called`);
+  context.output.note(`${binding}: ${formatCount(done)} of ${plural(groups.length, "group")} called`);
   if (signal.aborted) {
     const rest = last === undefined ? "" : `To call only the others, repeat the command with --after ${last}`;
     context.output.note(caller.hasKey ? caller.advice : `${caller.advice} ${rest}`, "red");
