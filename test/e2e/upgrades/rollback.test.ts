@@ -7,6 +7,7 @@ import { join, relative } from "node:path";
 import { afterAll, expect, test } from "vitest";
 import { WebSocket } from "ws";
 import { connect } from "../../../src/client/index.ts";
+import { existingHistory } from "../../../src/tools/config/defaults.ts";
 import { writeApplication } from "../../released/bundle.ts";
 import { previousRelease } from "../../released/nodes.ts";
 import { projectPath } from "../../support/source-tree.ts";
@@ -16,6 +17,7 @@ import { patience } from "../patience.ts";
 const folder = mkdtempSync(join(tmpdir(), "durable-raft-rollback-"));
 const variables = {
   API_TOKEN: "a-token-that-is-long-enough-for-any-release",
+  RAFT_HISTORY: existingHistory,
   // So short that a new node needs a snapshot.
   RAFT_LOG: { keepEntries: 2, maxEntries: 8 },
 };

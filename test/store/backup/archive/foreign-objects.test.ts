@@ -5,7 +5,7 @@ import { afterEach, beforeEach, expect, onTestFinished, test, vi } from "vitest"
 import { CompressedExport } from "../../../../src/store/backup/export/compressed-export.ts";
 import { maxPageItems } from "../../../../src/store/model/limits.ts";
 import { FakeNamespace } from "../../../group/fake-namespace.ts";
-import { type Commit, loadRelease, previousRelease } from "../../../released/nodes.ts";
+import { type Commit, loadRelease, previousRelease, variablesOf } from "../../../released/nodes.ts";
 import { BackupClient, type Json } from "../backup-client.ts";
 import { FakeBucket, fakeBucket } from "../fake-bucket.ts";
 
@@ -133,7 +133,8 @@ async function postTo(commit: Commit, path: string): Promise<Json> {
   const env = client.nodes.env({ RAFT_BACKUPS: bucket, API_TOKEN: "root" });
   const request = new Request(`http://localhost${path}`, { method: "POST", headers: { authorization: "Bearer root" } });
   const context = { waitUntil: () => undefined } as unknown as ExecutionContext;
-  return await (await (await loadRelease(commit)).default.fetch(request, env, context)).json();
+  const { default: worker } = await loadRelease(commit);
+  return await (await worker.fetch(request, variablesOf(worker, env), context)).json();
 }
 
 test("the previous release restores the files of this release", async () => {

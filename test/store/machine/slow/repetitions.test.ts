@@ -5,7 +5,7 @@ import * as present from "../../../../src/client/index.ts";
 import { BackupClient } from "../../backup/backup-client.ts";
 import { fakeBucket } from "../../backup/fake-bucket.ts";
 import { FakeNamespace } from "../../../group/fake-namespace.ts";
-import { loadClient, loadRelease } from "../../../released/nodes.ts";
+import { loadClient, loadRelease, variablesOf } from "../../../released/nodes.ts";
 import { elsewhere } from "../../../support/elsewhere.ts";
 import { isLong } from "../../../support/extent.ts";
 import { asRequest } from "../../../support/wait-order.ts";
@@ -39,7 +39,13 @@ function clientOf(token: string, client: Version = "today", worker = client, gro
   const fetch = (url: string, init: RequestInit): Promise<Response> =>
     worker === "today"
       ? server.send(init.method ?? "GET", url, init)
-      : asRequest(async () => await workers[worker].default.fetch(new Request(url, init), server.nodes.env(variables)));
+      : asRequest(
+          async () =>
+            await workers[worker].default.fetch(
+              new Request(url, init),
+              variablesOf(workers[worker].default, server.nodes.env(variables)),
+            ),
+        );
   const options = { url: "http://localhost", fetch, token, group };
   const raft = clients[client].connect(options);
   lenientTwins.set(raft, lenient.connect(options));
