@@ -1,7 +1,5 @@
 /** The remains of a state machine: what its tables still have of deleted data, such as history and kept results. */
 
-import { dayMs } from "../../support/time/time.ts";
-
 /** When to delete something, in cluster time. */
 export interface ExpiryWindow {
   /** From this time on, a group that is awake anyway deletes it. */
@@ -11,7 +9,7 @@ export interface ExpiryWindow {
 }
 
 /** How much longer than `keepDays` remains may stay, so that one wake deletes those of several days. */
-export const expirySlackMs = 2 * dayMs;
+export const expirySlackMs = 2 * 86_400_000;
 
 /**
  * These hooks are no timer, because a timer that a deploy has brought would count as an outage of an idle group

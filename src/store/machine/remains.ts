@@ -1,6 +1,5 @@
 /** Chooses the commands that delete old history and results, in a store whose history has both limits. */
 
-import { dayMs } from "../../support/time/time.ts";
 import { earliestOf, expirySlackMs, type ExpiryWindow } from "../../node/contract/remains.ts";
 import type { Command, CommandBody } from "../model/model.ts";
 import type { Retention } from "../model/retention.ts";
@@ -18,6 +17,7 @@ interface Sources {
   readonly savedRevision: (() => number | undefined) | undefined;
 }
 
+const dayMs = 86_400_000;
 /** How long a change is given to reach the bucket. The mark of the saved revision is rarely renewed. */
 const backupMs = dayMs / 4;
 /** A window opens at least this long before its end, so that the followers find it open too. */

@@ -113,7 +113,10 @@ test.for(kinds)("checks and lists call no idle group of kind %s, and an idle gro
     for (let calls = 0; calls < 20; calls += 1) await books.place("acme");
     await books.sleep(5 * minute);
     expect(books.callees.splice(0).filter((callee) => callee === registry)).toHaveLength(1);
-    await books.sleep(48 * hour);
+    // The group wakes once, to delete its results and its log.
+    await books.sleep(33 * 24 * hour);
+    books.callees.splice(0);
+    await books.sleep(100 * 24 * hour);
     expect(books.callees).toEqual([]);
     expect((await books.health("?fresh=true")).groups).toMatchObject([{ group: "BOOK/acme", level: "ok" }]);
     expect((await books.list()).groups).toMatchObject([{ group: "BOOK/acme", level: "ok" }]);
