@@ -71,8 +71,9 @@ async function findingsOf(one: ObjectClass, isNamed: boolean): Promise<readonly 
     const text = `${name} is missing the data of ${plural(missing, "object")} of an earlier deployment.`;
     const advice = "`raftctl objects` names them. During a move, run `raftctl restore --all-groups`.";
     found.push(finding("awaits_restore", [], text, advice));
-  } else if (!isUsed)
+  } else if (!isUsed) {
     return isNamed ? [unmatched(`No replicated object of ${name} has registered for backups yet.`)] : [];
+  }
   if (loss !== undefined) {
     const [time, end] = [loss.timeMs, loss.endMs].map((timeMs) => new Date(timeMs).toISOString());
     const text = `The bucket has lost keys of ${name}, which was noticed at ${time}. Idle objects may have no backup.`;

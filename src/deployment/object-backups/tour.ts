@@ -97,8 +97,9 @@ export class Tour {
 
   private async look(group: string, files: readonly ObjectFile[], isRegistered: boolean): Promise<void> {
     const deleted = ended(files, this.host.horizonMs);
-    if (deleted.length > 0 && !files.slice(deleted.length).some(isRegular))
+    if (deleted.length > 0 && !files.slice(deleted.length).some(isRegular)) {
       return await this.purge(group, files, deleted);
+    }
     if (!(await this.confirmDeletion(group, files))) return;
     if (!isRegistered) {
       // So that the next tour need not ask again.

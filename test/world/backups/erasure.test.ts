@@ -5,6 +5,7 @@
  * `keepDays`. Each group that was not deleted can be restored, also if it is lost.
  */
 
+import assert from "node:assert/strict";
 import { expect, test } from "vitest";
 import { Random } from "../../sim/random.ts";
 import { seeds } from "../../support/extent.ts";
@@ -17,7 +18,7 @@ const names = ["ada", "ada-2", "bo", "cy"];
 const intervalMs = 8 * hour;
 
 class Story {
-  readonly steps: string[] = [];
+  private readonly steps: string[] = [];
   private readonly kept: Kept;
   private readonly random: Random;
   /** The texts of the groups that exist or are lost. */
@@ -31,7 +32,18 @@ class Story {
     [this.kept, this.random] = [kept, new Random(seed, "erasure")];
   }
 
-  async step(): Promise<void> {
+  /** Returns the first violation of the law with the steps before it, or null. */
+  async play(): Promise<string | null> {
+    try {
+      for (let step = 0; step < 24; step += 1) await this.step();
+      await this.finish();
+      return null;
+    } catch (error) {
+      return `${String(error)}, after ${this.steps.join(", ")}`;
+    }
+  }
+
+  private async step(): Promise<void> {
     const { kept, random, groups, lost } = this;
     const name = random.pick(names.filter((one) => !lost.has(one)));
     const texts = groups.get(name);
@@ -66,19 +78,19 @@ class Story {
     if (random.chance(0.6)) await this.pass(hour);
   }
 
-  async finish(): Promise<void> {
+  private async finish(): Promise<void> {
     const { kept, groups, lost } = this;
     await this.pass((keepDays + 3) * day);
     for (let month = 0; month < 3; month += 1) await this.pass(31 * day, 31 * day);
     const ofDeleted = kept.bucket.keys.filter((key) =>
       names.some((one) => !groups.has(one) && key.split("/").includes(one)),
     );
-    expect(ofDeleted).toEqual([]);
+    assert.deepEqual(ofDeleted, []);
     for (const [name, texts] of groups) {
       if (!lost.has(name)) lose(kept, name);
       const restored = await kept.restore(name);
-      expect(restored.status, JSON.stringify(restored)).toBe(200);
-      expect(new Set(await kept.read(name))).toEqual(texts);
+      assert.equal(restored.status, 200, JSON.stringify(restored));
+      assert.deepEqual(new Set(await kept.read(name)), texts);
     }
   }
 
@@ -110,7 +122,7 @@ class Story {
     for (let passedMs = 0; passedMs < durationMs; passedMs += everyMs) {
       await this.kept.world.sleep(everyMs);
       const failure = await this.kept.trigger();
-      if (this.lost.size === 0) expect(failure).toBeNull();
+      if (this.lost.size === 0) assert.equal(failure, null);
       this.check();
     }
   }
@@ -118,17 +130,17 @@ class Story {
   private check(): void {
     const isStored = (text: string): boolean => keysWith(this.kept.bucket, text).length > 0;
     for (const text of [...this.groups.values()].flatMap((texts) => [...texts])) {
-      expect(isStored(text), `${text} has a backup`).toBe(true);
+      assert(isStored(text), `${text} has no backup`);
       this.saved.add(text);
     }
     for (const [text, { group, atMs, dueFromMs }] of this.deleted) {
       if (this.saved.has(text) && Date.now() < atMs + keepDays * day - 60_000) {
-        expect(isStored(text), `${text} is kept for keepDays`).toBe(true);
+        assert(isStored(text), `${text} is gone before keepDays`);
       }
       // A lost group gets no new backup, and its last one can have the changes of a day.
       const isInLast = this.lost.has(group) && !this.isSuperseded(text, group);
       if (Date.now() > dueFromMs + (keepDays + 2) * day && !isInLast) {
-        expect(keysWith(this.kept.bucket, text), `${text} is gone`).toEqual([]);
+        assert(!isStored(text), `${text} is still in ${keysWith(this.kept.bucket, text).join()}`);
       }
     }
   }
@@ -146,12 +158,6 @@ test.each(kinds.flatMap((kind) => seeds({ share: 1, all: 40 }).map((seed) => [ki
   "deleted data leaves the bucket in time, and all other data can be restored (%s, seed %i)",
   (kind, seed) =>
     withKept(kind, { keepDays }, async (kept) => {
-      const story = new Story(kept, seed);
-      try {
-        for (let step = 0; step < 24; step += 1) await story.step();
-        await story.finish();
-      } catch (error) {
-        throw new Error(`${String(error)}, after ${story.steps.join(", ")}`, { cause: error });
-      }
+      expect(await new Story(kept, seed).play()).toBeNull();
     }),
 );

@@ -5,7 +5,7 @@ import { askMonitor } from "../../../src/group/base/monitor.ts";
 import { replicate } from "../../../src/index.ts";
 import { day, hour, play } from "../world.ts";
 import { Bucket, PlainRoom, Rooms } from "./backed-up-rooms.ts";
-import { Guests, type Kept, keysWith, kinds, objectsOf, withKept } from "./kept-groups.ts";
+import { Guests, type Kept, keysWith, kinds, lose, objectsOf, withKept } from "./kept-groups.ts";
 
 const plan = { keepDays: 3 };
 
@@ -53,6 +53,18 @@ describe.each(kinds)("the backups of a %s", (kind) => {
       await passDays(kept, 120, 40 * day);
       expect(await kept.trigger()).toMatch(/keepDays must be a number.*no backup expires/);
       expect(textsIn(kept)).toEqual(["GONE", "STRUCK", "KEPT"]);
+    }));
+
+  test("keep the last one of a lost group that its callers go on calling", () =>
+    withKept(kind, plan, async (kept) => {
+      await deleteBoth(kept);
+      lose(kept, "bo");
+      for (let round = 0; round < 4; round += 1) {
+        await kept.read("bo").catch(() => undefined);
+        await kept.add("bo", `LATER${round}`).catch(() => undefined);
+        await passDays(kept, 2, 2 * day);
+      }
+      expect(textsIn(kept)).toContain("KEPT");
     }));
 
   test("keep the last one of a group that no call reaches", () =>
@@ -179,14 +191,15 @@ test("a deployment deletes no file of another one, and no foreign key", async ()
 
 test("a tour that takes longer than a trigger continues in the next one", () =>
   withKept("class", plan, async (kept) => {
-    const { bucket, world } = kept;
+    const [bucket, world] = [kept.bucket, kept.world as Rooms];
     await kept.add("ada", "KEPT");
     await kept.trigger();
     const folder = keysWith(bucket, "KEPT")[0]!.replace(/ada\/.*/, "");
     const names = Array.from({ length: 700 }, (_, at) => `room-${at}`);
     for (const name of names) {
-      for (const age of [3, 2, 1])
+      for (const age of [3, 2, 1]) {
         await bucket.binding.put(`${folder}${name}/${Math.floor(Date.now()) - age}-plan-a`, "");
+      }
     }
     const reports = names.map((group) => ({ group, state: "served", step: 2, kind: "object" }) as const);
     await world.inWorker((env) =>

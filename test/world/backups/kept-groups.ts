@@ -63,7 +63,7 @@ export function withKept(
 ): Promise<void> {
   const vars = { RAFT_BACKUP_PLAN: plan };
   if (kind === "class") return play(new Rooms(Guests, { vars }), (world) => scene(objectsOf(world)));
-  if (kind === "machine")
+  if (kind === "machine") {
     return play(
       new GuestLists(
         nodeClassOf((sql) => exactlyOnce(sql, guestList(sql))),
@@ -71,6 +71,7 @@ export function withKept(
       ),
       (world) => scene(machinesOf(world)),
     );
+  }
   const bucket = new FakeBucket();
   return inProject({ vars: { ...vars, RAFT_BACKUPS: bucket.binding } }, (world) => scene(groupsOf(world, bucket)));
 }
@@ -143,7 +144,7 @@ export function lose({ world }: Kept, name: string): void {
 export function keysWith(bucket: FakeBucket, text: string): string[] {
   return bucket.keys.filter((key) => {
     const { bytes, customMetadata } = bucket.stored(key);
-    const content = key.endsWith(".gz") ? gunzipSync(bytes) : Buffer.from(bytes);
-    return content.includes(text) || (key + JSON.stringify(customMetadata)).includes(text);
+    const content = new TextDecoder("latin1").decode(key.endsWith(".gz") ? gunzipSync(bytes) : bytes);
+    return [key, JSON.stringify(customMetadata), content].some((part) => part.includes(text));
   });
 }

@@ -32,13 +32,9 @@ const limitMs = 15 * minute;
 const maxRunning = 100;
 
 /** No plain class is bound, and the plan is the default one. */
-function withoutMove({
-  SAFE_ROOM,
-  OLD_ROOM: _,
-  RAFT_BACKUP_PLAN: __,
-  ...vars
-}: RoomsEnv): Env & { ROOM: RoomsEnv["SAFE_ROOM"] } {
-  return { ...vars, ROOM: SAFE_ROOM };
+function withoutMove(env: RoomsEnv): Env {
+  const kept = Object.entries(env).filter(([name]) => !["SAFE_ROOM", "OLD_ROOM", "RAFT_BACKUP_PLAN"].includes(name));
+  return { ...Object.fromEntries(kept), ROOM: env.SAFE_ROOM } as unknown as Env;
 }
 
 class NewRooms extends RoomsWorld {
@@ -85,7 +81,7 @@ export function playTriggers(count: number, onPhase: (phase: TriggerPhase) => vo
 
     const eachResting = (some: readonly string[], work: (registry: Registry, group: string) => Promise<void>) =>
       world.request("in", (env) => {
-        const registry = Registry.of(world.bucket, env.SAFE_ROOM as never);
+        const registry = Registry.of(world.bucket, env.SAFE_ROOM);
         return Promise.all(some.map((group) => work(registry, group)));
       });
     const save = async (registry: Registry, group: string): Promise<void> => {
@@ -94,9 +90,7 @@ export function playTriggers(count: number, onPhase: (phase: TriggerPhase) => vo
       await registry.register({ group, name: group, state: "present", lastBackup });
     };
     const report = (reports: readonly RegistryReport[]): Promise<unknown> =>
-      world.request("in", (env) =>
-        askMonitor({ ...env, RAFT_NODE: env.SAFE_ROOM as never }, { kind: "reports", reports }),
-      );
+      world.request("in", (env) => askMonitor({ ...env, RAFT_NODE: env.SAFE_ROOM }, { kind: "reports", reports }));
 
     await inRooms(running, "say");
     await phase(`back up ${running.length}`, isSaved);
