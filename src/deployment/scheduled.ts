@@ -2,7 +2,6 @@
 
 import { announceHealth, finishDeletions, registerUnlisted, runsStore } from "./app.ts";
 import { runBackups as runGroupBackups } from "../store/backup/archive/schedule.ts";
-import { planInForce } from "../group/backups/backup-plan.ts";
 import type { Env } from "../support/settings/env.ts";
 import { runObjectBackups } from "./object-backups/schedule.ts";
 
@@ -40,8 +39,6 @@ async function backUpPlan(env: Env, firedMs: number, hasStore: boolean): Promise
   // first. But slow groups must not take all of its time, so the objects wait for `maxHeadStartMs` at most.
   const ofObjects = settledOrLate(ofGroups, maxHeadStartMs).then(() => runObjectBackups(env, firedMs));
   await finishAll([ofGroups, ofObjects]);
-  const { mistake } = planInForce(env);
-  if (mistake !== undefined) throw new Error(mistake);
 }
 
 /** Throws the first error only after all work has ended, because the end of the trigger would cancel the rest. */

@@ -60,7 +60,7 @@ const [pageEntries, maxIntact] = [1000, 100];
  * @param firedMs when the trigger began
  */
 export async function runObjectBackups(env: Env, firedMs = Date.now()): Promise<void> {
-  const { classes = [], keepDays } = planInForce(env);
+  const { classes = [], keepDays, mistake } = planInForce(env);
   const missing = missingForObjects(env);
   if (missing !== null && classes.length === 0) return;
   if (missing !== null) throw new Error(`the backups of ${classes.join(", ")} need ${missing}`);
@@ -106,6 +106,7 @@ export async function runObjectBackups(env: Env, firedMs = Date.now()): Promise<
     ...runs.flatMap((run) => run.summary),
   ];
   if (failures.length > 0) throw new Error(`backups failed: ${failures.join("; ")}`);
+  if (mistake !== undefined) throw new Error(mistake);
 }
 
 function oneLargeAtATime(): NonNullable<BackupJob["admit"]> {

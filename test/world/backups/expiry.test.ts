@@ -95,16 +95,17 @@ test("a quiet group of the store gets one more copy after a deletion, and none a
 
 describe.each(["class", "machine"] as const)("a group of a %s", (kind) => {
   test("is not called while its backups expire, nor afterwards", () =>
-    withKept(kind, plan, async (kept) => {
+    withKept(kind, { keepDays: 10 }, async (kept) => {
       await deleteBoth(kept);
-      await kept.world.sleep(hour);
+      // A state machine deletes its kept results, which leads to one more backup.
+      await passDays(kept, 3);
       let calls = 0;
       const onNote = kept.world.onNote;
       kept.world.onNote = (name, line) => {
-        if (name.startsWith("bo/") && / of eu\.|worker/.test(line)) calls += 1;
+        if (name.startsWith("bo/") && /worker/.test(line)) calls += 1;
         onNote?.(name, line);
       };
-      await passDays(kept, 6);
+      await passDays(kept, 24, 4 * day);
       expect([calls, textsIn(kept)]).toEqual([0, ["KEPT"]]);
       await kept.read("bo");
       expect(calls).toBeGreaterThan(0);

@@ -84,7 +84,8 @@ export async function runBackups(env: Env): Promise<void> {
       plan.groups.filter((name) => !name.endsWith("*")),
     );
   });
-  const horizonMs = await readStoreHorizonMs(env, bucket, plan.keepDays);
+  const mayExpire = Number.isFinite(await readStoreHorizonMs(env, bucket, plan.keepDays));
+  const keepMs = mayExpire ? plan.keepDays * dayMs : Number.POSITIVE_INFINITY;
   const outcomes: BackupOutcome[] = [];
   let notedAtMs = Date.now();
   const waiting = [{ group: systemGroup, hasFailed: false }, ...(await byBackupAge(env, planned))];
@@ -98,7 +99,7 @@ export async function runBackups(env: Env): Promise<void> {
     for (let group = take(lane); group !== undefined; group = take(lane)) {
       try {
         const target = deploymentTarget(env, group, backupTimeoutMs);
-        outcomes.push(await backUpIfChanged(cluster, { ...target, directoryError }, bucket, plan, horizonMs));
+        outcomes.push(await backUpIfChanged(cluster, { ...target, directoryError }, bucket, plan, keepMs));
       } catch (error) {
         // Another run is backing up the same group and is ahead of this one. It continues, and notes the outcome.
         if (error instanceof ApiError && error.message === otherBackupText) continue;
@@ -112,13 +113,14 @@ export async function runBackups(env: Env): Promise<void> {
       await noteBackups(env, outcomes.splice(0));
     }
   };
-  const ofDeleted = directoryError === undefined ? expireDeleted(cluster, env, bucket, horizonMs, fail) : undefined;
+  const ofDeleted = directoryError === undefined ? expireDeleted(cluster, env, bucket, keepMs, fail) : undefined;
   await Promise.all([
     ...Array.from({ length: lanes }, (_, lane) => run(lane)),
     ofDeleted?.catch((error: unknown) => fail("the list of deleted groups", error)),
   ]);
   await noteBackups(env, outcomes);
   if (failures.length > 0) throw new Error(`backups failed: ${failures.join("; ")}`);
+  if (plan.mistake !== undefined) throw new Error(plan.mistake);
 }
 
 async function backUpIfChanged(
@@ -126,7 +128,7 @@ async function backUpIfChanged(
   target: Target,
   bucket: R2Bucket,
   plan: BackupPlan,
-  horizonMs: number,
+  keepMs: number,
 ): Promise<BackupOutcome> {
   const { group } = target;
   // Only a name that the plan spells out can be mistyped. The matches of its patterns come from the directory.
@@ -136,7 +138,7 @@ async function backUpIfChanged(
   if (!(await isStored(cluster, target, archive, plan))) {
     const present = await readPresent(cluster, target).catch(async (error: unknown) => {
       // A lost group keeps its last backup, but not the earlier ones.
-      if (hasCode(error, "awaits_restore")) await expireAll(cluster, target, archive, horizonMs);
+      if (hasCode(error, "awaits_restore")) await expireAll(cluster, target, archive, Date.now() - keepMs);
       throw error;
     });
     // The state of a group that has started empty must neither become the newest backup nor make the real ones expire.
@@ -148,7 +150,7 @@ async function backUpIfChanged(
       return backUp(cluster, { ...target, memory }, archive, plan.copyEveryDays, isRecent ? present : undefined);
     });
   }
-  await expireAll(cluster, target, archive, horizonMs);
+  await expireAll(cluster, target, archive, Date.now() - keepMs);
   return backupMade(group, archive.epoch);
 }
 
@@ -157,7 +159,7 @@ async function expireDeleted(
   cluster: ClusterClient,
   env: Env,
   bucket: R2Bucket,
-  horizonMs: number,
+  keepMs: number,
   fail: (subject: string, error: unknown) => void,
 ): Promise<void> {
   const deleted = (await listGroups(cluster, env, "deleted", true)).filter((group) => isPlanned(env, group));
@@ -166,7 +168,7 @@ async function expireDeleted(
     const archive = new Archive(bucket, group, { epoch: Number.POSITIVE_INFINITY, isCertain: true });
     try {
       await archive.listOnce();
-      await expireAll(cluster, deploymentTarget(env, group, backupTimeoutMs), archive, horizonMs);
+      await expireAll(cluster, deploymentTarget(env, group, backupTimeoutMs), archive, Date.now() - keepMs);
     } catch (error) {
       fail(group, error);
     }
