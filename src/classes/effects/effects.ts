@@ -273,8 +273,9 @@ export class Effects implements Part, EffectQueue {
     const failure = this.failureIn(target);
     const first = failure !== undefined && endsInPause(failure) ? this.next(target, 0) : null;
     if (first === null || failure === undefined) return this.table.open(target, tries + 1, command);
-    if (!this.stop(first, failure, command))
+    if (!this.stop(first, failure, command)) {
       this.plan(first, { ...failure, nextMs: failure.notBeforeMs ?? 0 }, command);
+    }
   }
 
   /** The leaders make no effects, or crash at a result. The first effect of this queue then counts as failing. */

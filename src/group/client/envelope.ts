@@ -72,8 +72,9 @@ export function isLaterEnvelope(bytes: Uint8Array): boolean {
 
 /** Throws an error that stops the node. Taken for a plain command, the envelope would change its state in another way. */
 export function refuseLaterEnvelope(bytes: Uint8Array): void {
-  if (isLaterEnvelope(bytes) && !isExpiry(bytes))
+  if (isLaterEnvelope(bytes) && !isExpiry(bytes)) {
     throw new Error(laterFormat(`an envelope of format ${formatOf(bytes)}`));
+  }
 }
 
 /** Returns undefined for a plain command, and for that of `encodeExpiry`. */
