@@ -9,7 +9,8 @@ test("rooms keep their writes through a move, an outage, backups and the way bac
   const { calls, phases } = await playFleet({ count: 5, seed: 1, busyPercent: 80 });
   expect(calls.unexplained).toEqual([]);
   expect(calls.acknowledged).toBeGreaterThanOrEqual(16);
-  expect(phases.find(({ name }) => name === "an idle day")).toMatchObject({ requests: 0, rows: 0 });
+  // Each of the day's two tours of the bucket reads the class's registry. The scene itself asserts that no room is called.
+  expect(phases.find(({ name }) => name === "an idle day")).toMatchObject({ requests: 2, rows: 0 });
 });
 
 function withRoom(scene: (fleet: Fleet, room: Room) => Promise<void>): Promise<void> {

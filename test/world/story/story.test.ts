@@ -48,7 +48,6 @@ const otherCommands = {
   ],
   "changes nodes or history, but no key": [
     "accept-empty",
-    "objects accept-empty",
     "members",
     "transfer",
     "recover",
