@@ -8,8 +8,8 @@ import { formatDuration, plural } from "../../support/format.ts";
 import { type Finding, finding } from "./findings.ts";
 
 export function workFindings(work: FailingWork | undefined, group: string): Finding[] {
-  const forMs = Date.now() - (work?.sinceMs ?? Infinity);
-  if (work === undefined || forMs < workFailsAfterMs) return [];
+  const forMs = Math.max(0, Date.now() - (work?.sinceMs ?? Infinity));
+  if (work === undefined || (forMs < workFailsAfterMs && work.setAside === 0)) return [];
   const { failing, setAside, waiting, kind, target, error } = work;
   const subject = { effect: `An effect for ${target}`, schedule: `The scheduled ${target}`, alarm: "The alarm" }[kind];
   const counts = [
@@ -20,7 +20,8 @@ export function workFindings(work: FailingWork | undefined, group: string): Find
     ...(setAside > 0 ? [`${plural(setAside, "effect is", "effects are")} set aside.`] : []),
   ];
   const text = [`${subject} first failed ${formatDuration(forMs)} ago: ${withPeriod(error)}`, ...counts].join(" ");
-  const advice = `${commandFor(group, "work list")} shows them, and \`work retry\` or \`work cancel\` steers them.`;
+  const steering = "To steer them, replace `list` with `retry` or `cancel`, and add --id, --target or --all.";
+  const advice = `${commandFor(group, "work list")} shows them. ${steering}`;
   return [finding("work_failing", [], text, advice)];
 }
 

@@ -24,8 +24,8 @@ const maxWatched = 4;
 
 const isWarning = `fault ->> 'code' IN ('${warningCodes.join("', '")}')`;
 // These conditions take the present time as `?1`.
-const hasOldWork = `fault ->> '$.work.sinceMs' <= ?1 - ${workFailsAfterMs}`;
-const isFault = `(fault ->> 'code' != 'work_failing' OR ${hasOldWork})`;
+const hasStuckWork = `(fault ->> '$.work.sinceMs' <= ?1 - ${workFailsAfterMs} OR fault ->> '$.work.setAside' > 0)`;
+const isFault = `(fault ->> 'code' != 'work_failing' OR ${hasStuckWork})`;
 const isUnconfirmed = `NOT ${isWarning} AND coalesce(fault ->> 'confirmedMs', 0) < ?1 - ${confirmedForMs}`;
 const oldestFirst = "fault ->> 'sinceMs', name";
 
@@ -138,7 +138,7 @@ export class RegistryStore {
     const faulty = `SELECT * FROM registry_faults WHERE ${isFault} ORDER BY ${urgentFirst} LIMIT ?2`;
     const unwell = this.select(faulty, Date.now(), named);
     const sums = ["failing", "setAside", "waiting"].map((name) => `total(fault ->> '$.work.${name}') AS ${name}`);
-    const ofWork = `SELECT ${sums.join()} FROM registry_faults WHERE ${hasOldWork}`;
+    const ofWork = `SELECT ${sums.join()} FROM registry_faults WHERE ${hasStuckWork}`;
     const [work] = this.sql.exec<Record<"failing" | "setAside" | "waiting", number>>(ofWork, Date.now()).toArray();
     const others = `SELECT * FROM ${allGroups} WHERE fault IS NULL OR NOT ${isFault} ORDER BY name LIMIT ?2`;
     return {
