@@ -1,6 +1,7 @@
 /** Asks the group of an object to list, retry or cancel its work, for `$admin` and the HTTP API. */
 
 import { reportGroup } from "../../group/administration/node-status.ts";
+import type { ErrorMessage } from "../../group/base/advice.ts";
 import { ApiError } from "../../group/base/errors.ts";
 import type { Target } from "../../group/base/target.ts";
 import { clientOf } from "../../group/client/binding-clients.ts";
@@ -67,12 +68,14 @@ export async function steerWork(
   return { count };
 }
 
-/** Returns a function that adds to an error what the earlier writes have done. */
+/** Returns a function that adds to an error what the earlier writes have done. A repetition needs no key. */
 function afterChanging(count: number): (error: unknown) => never {
   return (error) => {
-    if (count === 0 || !(error instanceof ApiError)) throw error;
-    const message = `${error.message} ${count} items were changed before that. Repeat the call for the others.`;
-    throw new ApiError(error.code, message, { ambiguous: true });
+    if (!(error instanceof ApiError) || (count === 0 && !error.ambiguous)) throw error;
+    const rest = count === 0 ? "" : ` ${count} items were changed before that. Repeat the call for the others.`;
+    const message: ErrorMessage = (advice) =>
+      error.messageIn({ ...advice, retry: () => "It is safe to repeat." }) + rest;
+    throw new ApiError(error.code, message, { ambiguous: true, headers: error.headers, facts: error.facts });
   };
 }
 
