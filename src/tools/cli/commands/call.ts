@@ -3,6 +3,7 @@
 import { randomUUID } from "node:crypto";
 import type { Command } from "commander";
 import { type GroupCall, type GroupCallResult, RaftError } from "../../../client/index.ts";
+import { isBoundName } from "../../../group/base/group-name.ts";
 import { formatCount, plural } from "../../../support/format.ts";
 import { parseForJson } from "../../../support/json/exact-json.ts";
 import { fromBytes, type Notation, toBytes } from "../bytes.ts";
@@ -36,6 +37,10 @@ export function addCallCommand(program: Command): void {
     .option("--after <group>", "with --class: continue after this group", parseName)
     .action(async (method: string | undefined, args: readonly string[], flags: CallFlags) => {
       const context = contextOf(command);
+      if (method !== undefined && flags.class === undefined && !isBoundName(context.connection.group ?? "")) {
+        const hint = "For example: raftctl --group EVENT/gig call seatsLeft";
+        throw new CliError("Name the object with --group, or its class with --class.", exitCode.usage, hint);
+      }
       const caller = new Caller(callOf(method, args, flags, context.notation), flags);
       await (flags.class === undefined ? callOne(context, caller) : callEach(command, flags.class, flags, caller));
     });

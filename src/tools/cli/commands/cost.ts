@@ -15,6 +15,7 @@ import { type Context, contextOf } from "../context.ts";
 import { CliError, exitCode } from "../exit.ts";
 import { formatBytes, plural } from "../../../support/format.ts";
 import { inLanes, listBoundGroups } from "./each-group.ts";
+import { labelsOf } from "./object-labels.ts";
 
 export function addCostCommand(program: Command): void {
   const cost = program
@@ -84,7 +85,8 @@ async function printAll(command: Command): Promise<void> {
       columns.map((_, column) => (row[column] === undefined ? "–" : formatDollars(row[column])));
     const known = columns.filter((_, column) => amounts.some((row) => column < row.length));
     const sums = known.map((_, column) => amounts.reduce((sum, row) => sum + (row[column] ?? 0), 0));
-    const rows = groups.map(({ group }, at) => [group, ...cells(amounts[at])]);
+    const labelOf = await labelsOf({ connection }, [...asked]);
+    const rows = groups.map(({ group }, at) => [labelOf(group), ...cells(amounts[at])]);
     await output.table([["GROUP", ...columns], ...rows, ["all groups", ...cells(sums)]]);
     if (amounts.some((row) => row.length === 1)) output.note(`${noForecast} Groups with less are left out of it.`);
   }

@@ -7,12 +7,16 @@ import { contextOf } from "../context.ts";
 import { CliError, exitCode, exitCodeOf, messageOf } from "../exit.ts";
 import { visible } from "../terminal/visible.ts";
 import { inLanes } from "./each-group.ts";
+import { type Labels, labelsOf } from "./object-labels.ts";
 
 export interface Objects {
   /** Names such as `EVENT/gig`. */
   readonly groups: readonly string[];
   /** Whether the operator has named only their class. They are then those with failing work. */
   readonly isClass: boolean;
+  /** What the operator has named, such as `EVENT` or `EVENT/gig`. */
+  readonly subject: string;
+  readonly labelOf: Labels;
 }
 
 /** Each object has nodes of its own, so only the receivers of their effects limit this. */
@@ -22,7 +26,7 @@ export async function objectsOf(command: Command, className?: string, object?: s
   const { connection } = contextOf(command);
   const named = object === undefined ? undefined : `${className}/${object}`;
   const group = className === undefined ? connection.group : (named ?? className);
-  if (group?.includes("/") === true) return { groups: [group], isClass: false };
+  if (group?.includes("/") === true) return { groups: [group], isClass: false, subject: group, labelOf: String };
   if (className === undefined) {
     throw new CliError("Name a class, or a class and an object.", exitCode.usage, "`raftctl status --all` lists them.");
   }
@@ -37,13 +41,13 @@ export async function objectsOf(command: Command, className?: string, object?: s
     groups.push(...page.groups.map((one) => one.group));
     after = page.next;
   }
-  return { groups, isClass: true };
+  return { groups, isClass: true, subject: className, labelOf: await labelsOf({ connection }, groups) };
 }
 
 /** Returns the error for the command's end if `work` has failed for some objects of a class. The others get their turn. */
 export async function inObjects(
   command: Command,
-  { groups, isClass }: Objects,
+  { groups, isClass, labelOf }: Objects,
   work: (group: string, index: number) => Promise<void>,
 ): Promise<CliError | undefined> {
   const codes: number[] = [];
@@ -52,7 +56,7 @@ export async function inObjects(
       if (!isClass || !(error instanceof RaftError || error instanceof CliError)) throw error;
       if (exitCodeOf(error) === exitCode.denied) throw error;
       codes.push(exitCodeOf(error));
-      contextOf(command).output.note(`${visible(group)}: ${messageOf(error)}`, "red");
+      contextOf(command).output.note(`${visible(labelOf(group))}: ${messageOf(error)}`, "red");
     });
   await inLanes(groups, attempt, "objects", concurrentObjects);
   const [code] = codes;

@@ -2,6 +2,7 @@
 
 import type { Command } from "commander";
 import type { WorkEntry } from "../../../client/index.ts";
+import { shellWord } from "../../../group/base/group-name.ts";
 import { formatCount, formatDuration, plural } from "../../../support/format.ts";
 import { contextOf, parseCount } from "../context.ts";
 import { CliError, exitCode } from "../exit.ts";
@@ -66,7 +67,8 @@ export function addWorkCommand(program: Command): void {
     .option("-y, --yes", "do not ask");
 }
 
-async function list({ groups: all, isClass }: Objects, flags: ListFlags, command: Command): Promise<void> {
+async function list(objects: Objects, flags: ListFlags, command: Command): Promise<void> {
+  const { groups: all, isClass, labelOf } = objects;
   const { limit: given = 100, after: first, ...others } = flags;
   const { output } = contextOf(command);
   const limit = given === 0 ? Infinity : given;
@@ -74,7 +76,7 @@ async function list({ groups: all, isClass }: Objects, flags: ListFlags, command
   const rest = isClass ? all.filter((group) => group > (first ?? "")) : all;
   const groups = rest.slice(0, limit);
   const lists: WorkEntry[][] = [];
-  const failure = await inObjects(command, { groups, isClass }, async (group, index) => {
+  const failure = await inObjects(command, { ...objects, groups }, async (group, index) => {
     const { connection } = contextOf(command, group);
     let [after, remaining] = isClass ? [undefined, given === 0 ? limit : classItems] : [first, limit];
     const found: WorkEntry[] = [];
@@ -87,7 +89,9 @@ async function list({ groups: all, isClass }: Objects, flags: ListFlags, command
     } while (after !== undefined && remaining > 0);
     if (after === undefined) return;
     output.note(
-      visible(isClass ? `${group} has more: name it for the rest.` : `The list continues with --after=${after}`),
+      visible(
+        isClass ? `${labelOf(group)} has more: name it for the rest.` : `The list continues with --after=${after}`,
+      ),
     );
   });
   const items = groups.flatMap((group, index) => (lists[index] ?? []).map((item) => ({ group, ...item })));
@@ -99,14 +103,26 @@ async function list({ groups: all, isClass }: Objects, flags: ListFlags, command
       ...cells,
       ...(filter.details ? [details] : []),
     ];
-    const rows = items.map((item) => row(item.group, rowOf(item), item.details ?? "–"));
+    const rows = items.map((item) => row(labelOf(item.group), rowOf(item), item.details ?? "–"));
     await output.table([row("OBJECT", columns, "DETAILS"), ...rows]);
-  } else if (failure === undefined) output.note(filter.failing ? "No work is failing." : "No work is pending.");
+  } else if (failure === undefined) {
+    output.note(unmatched(objects, filter) ?? (filter.failing ? "No work is failing." : "No work is pending."));
+  }
   if (groups.length < rest.length) {
     const more = plural(rest.length - groups.length, "more object");
     output.note(visible(`The list continues for ${more} with --after=${groups.at(-1)}`));
   }
   if (failure !== undefined) throw failure;
+}
+
+const listAdvice = ({ subject }: Objects): string =>
+  `\`raftctl work list ${visible(shellWord(subject))}\` prints the ids and targets.`;
+
+/** A mistyped id or target matches nothing, which must not read as if all were well. */
+function unmatched(objects: Objects, { id, target, failing }: ListFlags): string | undefined {
+  if (id === undefined && target === undefined) return undefined;
+  const which = `${failing === true ? "failing " : ""}work has this ${id === undefined ? "target" : "id"}`;
+  return `No ${which}. ${listAdvice(objects)}`;
 }
 
 function rowOf({ id, target, lane, state, since, attempts, next_attempt: next, behind, error }: WorkEntry): string[] {
@@ -124,20 +140,12 @@ function rowOf({ id, target, lane, state, since, attempts, next_attempt: next, b
   ];
 }
 
-async function steer(
-  action: "retry" | "cancel",
-  { groups, isClass }: Objects,
-  flags: SteerFlags,
-  command: Command,
-): Promise<void> {
+async function steer(action: "retry" | "cancel", objects: Objects, flags: SteerFlags, command: Command): Promise<void> {
+  const { groups, isClass, labelOf } = objects;
   const { yes, ...selection } = flags;
   const { id, target, all, pending } = selection;
   if (id === undefined && target === undefined && all !== true) {
-    throw new CliError(
-      "Select the work with --id, --target or --all.",
-      exitCode.usage,
-      "`raftctl work list` prints it.",
-    );
+    throw new CliError("Select the work with --id, --target or --all.", exitCode.usage, listAdvice(objects));
   }
   // Schedules of different objects have the same ids, and the registry knows only the objects whose work fails.
   if (isClass && (id !== undefined || pending === true)) {
@@ -146,14 +154,19 @@ async function steer(
   if (groups.length === 0) return contextOf(command).output.note("No work is failing.");
   if (action === "cancel" && id === undefined) {
     const which = `all ${pending ? "" : "failing "}work${target === undefined ? "" : ` for ${target}`}`;
-    const place = groups.length === 1 ? groups.join() : plural(groups.length, "object");
+    const place = groups.length === 1 ? groups.map(labelOf).join() : plural(groups.length, "object");
     await confirm(visible(`This cancels ${which} of ${place}.`), yes);
   }
-  const failure = await inObjects(command, { groups, isClass }, async (group) => {
+  let changed = 0;
+  const failure = await inObjects(command, objects, async (group) => {
     const { connection, output } = contextOf(command, group);
     const result = await connection.administer((admin) => admin[`${action}Work`](selection));
+    changed += result.count;
     const done = `${plural(result.count, "item")} ${action === "retry" ? "retried" : "cancelled"}`;
-    await (output.isJson ? output.json(result) : output.line(`${visible(group)}: ${done}`));
+    await (output.isJson ? output.json(result) : output.line(`${visible(labelOf(group))}: ${done}`));
   });
   if (failure !== undefined) throw failure;
+  const failing = action === "retry" || (id === undefined && pending !== true);
+  const note = changed === 0 ? unmatched(objects, { ...selection, failing }) : undefined;
+  if (note !== undefined) contextOf(command).output.note(note, "yellow");
 }
