@@ -41,7 +41,7 @@ import {
   listObjects,
   unrestoredBackup,
 } from "../object-backups/lookup.ts";
-import { backUpNow, chooseBackup, restoreBackup, savedEarlier } from "../object-backups/restore.ts";
+import { backUpNow, chooseBackup, isBehind, restoreBackup, savedEarlier } from "../object-backups/restore.ts";
 import { acceptObjectsRoute } from "./accept-objects.ts";
 import { dumpResponse } from "./tables.ts";
 
@@ -53,7 +53,10 @@ export const objectRoutes = [
   plainResource("/v1/objects/:class/backups", { POST: { query: ["name", "group"], handle: backUp } }),
   acceptObjectsRoute,
   plainResource("/v1/objects/:class/restore", {
-    POST: { query: ["name", "group", "backup", "time", "effects"], handle: restore },
+    POST: {
+      query: ["name", "group", "backup", "time", "effects", "if_absent", "if_behind", "dry_run"],
+      handle: restore,
+    },
   }),
 ];
 
@@ -200,12 +203,17 @@ async function restore(call: RouteCall): Promise<Response> {
     (text) => (text === "send" || text === "drop" ? text : undefined),
     "must be send or drop",
   );
+  const [ifAbsent, ifBehind] = [parameters.firmFlag("if_absent"), parameters.firmFlag("if_behind")];
+  const isDryRun = parameters.firmFlag("dry_run");
   const { found, target, object } = await objectOf(call, parameters);
   const chosen = await chooseBackup(found, object, { id, timeMs });
   const unrestored = chosen.registry === found.registry.id ? await unrestoredJson(found, object) : null;
-  const saved = await withArchiveMemory("imports", target, () =>
-    restoreBackup(found, target, object, chosen, { effects }),
-  );
+  if ((ifAbsent || ifBehind) && !(await isBehind(found, target, object, chosen, !ifAbsent))) {
+    throw new ApiError("precondition_failed", "This object does not await a restore.", { facts: { unrestored } });
+  }
+  const saved = isDryRun
+    ? null
+    : await withArchiveMemory("imports", target, () => restoreBackup(found, target, object, chosen, { effects }));
   const earlier = savedEarlier(object, chosen, saved);
   const undo = {
     saved: saved && backupJson(found, saved),

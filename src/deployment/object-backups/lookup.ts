@@ -18,8 +18,9 @@ import { askMonitor } from "../../group/base/monitor.ts";
 import type { ClassDescription } from "../../node/protocol/registry.ts";
 import { hasObjects, type ObjectClass, relativesOf } from "../lookup/classes.ts";
 import { earlierObjects } from "../health/predecessors.ts";
-import type { Registry } from "../../group/backups/registry.ts";
+import { Registry } from "../../group/backups/registry.ts";
 import type { ObjectBackup, ObjectEntry } from "../../node/registry/entries.ts";
+import { replacesEntry } from "../../node/registry/predecessors.ts";
 import { exportFormats } from "../../group/backups/export-frames.ts";
 import { type Target, within } from "../../group/base/target.ts";
 import type { Env } from "../../support/settings/env.ts";
@@ -153,11 +154,23 @@ async function askState(kind: BackupKind, target: Target): Promise<ListedObject[
   return backupStatus instanceof ApiError ? "present" : backupStatus.state;
 }
 
-/** Returns the last backup of an earlier deployment, if the object has begun again in this one without such a backup. */
-export async function unrestoredBackup(
+/** Whether the user has deleted the object in the earlier deployment that had it last. */
+export async function wasDeletedEarlier(
   { registry }: ObjectClass,
-  { group, state, backups, predecessors }: FoundObject,
-): Promise<ObjectBackup | null> {
+  { group, predecessors }: FoundObject,
+): Promise<boolean> {
+  let newest: ObjectEntry | undefined;
+  for (const id of predecessors) {
+    const entry = await new Registry(registry.bucket, id).entry(group);
+    if (entry !== undefined && (newest === undefined || replacesEntry(entry, newest))) newest = entry;
+  }
+  return newest?.state === "deleted";
+}
+
+/** Returns the last backup of an earlier deployment, if the object has begun again in this one without such a backup. */
+export async function unrestoredBackup(found: ObjectClass, object: FoundObject): Promise<ObjectBackup | null> {
+  const { group, state, backups, predecessors } = object;
   const last = backups.find((one) => predecessors.includes(one.registry) && one.reason !== "before_restore");
-  return last === undefined || state === "absent" || (await registry.hasInherited(group)) ? null : last;
+  if (last === undefined || state === "absent") return null;
+  return (await found.registry.hasInherited(group)) || (await wasDeletedEarlier(found, object)) ? null : last;
 }

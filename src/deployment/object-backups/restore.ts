@@ -21,7 +21,7 @@ import type { ObjectRestoreChoice } from "../../classes/transfer/restore.ts";
 import { halfRestoredText } from "../../classes/transfer/table-import.ts";
 import { backUpObject } from "./backup.ts";
 import type { BackupKind, OpenBackup } from "./backup-kind.ts";
-import type { FoundObject } from "./lookup.ts";
+import { type FoundObject, wasDeletedEarlier } from "./lookup.ts";
 import { asHttp } from "../../store/http/advice.ts";
 import type { Advice } from "../../group/base/advice.ts";
 
@@ -59,6 +59,28 @@ export async function chooseBackup(
 
 function noBackup(which: string): never {
   throw new ApiError("not_found", `This object has no backup${which}.`);
+}
+
+/**
+ * Whether a restore would bring data that the object is waiting for, and would not only undo its writes or its deletion.
+ * It asks the nodes, because the registry outlives their loss.
+ *
+ * @param takesNewer whether a backup of a predecessor may replace data, as when a move repeats its restore
+ */
+export async function isBehind(
+  found: ObjectClass,
+  target: Target,
+  object: FoundObject,
+  backup: ObjectBackup,
+  takesNewer: boolean,
+): Promise<boolean> {
+  const isForeign = backup.registry !== found.registry.id;
+  if (isForeign && (await wasDeletedEarlier(found, object))) return false;
+  if (object.state === "absent") return true;
+  const status = await object.kind.status(target).catch(ignoring("group_deleted"));
+  if (status === undefined) return false;
+  if (status.state !== "present" || status.isHalfRestored) return true;
+  return takesNewer && isForeign && !(await found.registry.hasInheritedFrom(object.group, backup));
 }
 
 /** Returns null if the object has no data here. */

@@ -179,6 +179,15 @@ export function objectsDescription(): ResourceDescription {
             oneOf("send", "drop"),
             "What becomes of the effects that were pending in the backup. Without it, `effects_pending` lists them.",
           ),
+          if_absent: described(
+            boolean,
+            "Refuses with `precondition_failed` if the object has data here, or is deleted.",
+          ),
+          if_behind: described(
+            boolean,
+            "Like `if_absent`, but takes an earlier deployment's backup that the object has not got yet.",
+          ),
+          dry_run: described(boolean, "Only chooses the backup."),
         },
         answers: ok(
           "Both backups.",
@@ -191,7 +200,7 @@ export function objectsDescription(): ResourceDescription {
             unrestored,
           }),
         ),
-        errors: [...errors, "store_full", "effects_pending"],
+        errors: [...errors, "store_full", "effects_pending", "precondition_failed"],
       },
     },
   };

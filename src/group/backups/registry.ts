@@ -192,6 +192,11 @@ export class Registry extends RegistryEntries {
     return ![undefined, acceptedId].includes(await this.read<string>(`inherited/${group}`));
   }
 
+  /** Whether the object was last restored from this backup of another deployment. */
+  async hasInheritedFrom(group: string, { id }: ObjectBackup): Promise<boolean> {
+    return (await this.read<string>(`inherited/${group}`)) === id;
+  }
+
   /** Returns the time of the last such backup for each group. 0.5.0 stored no time, so that of the restore stands in. */
   async inherited(limit: number): Promise<ReadonlyMap<string, number>> {
     const prefix = `${this.folder}inherited/`;

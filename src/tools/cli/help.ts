@@ -72,7 +72,9 @@ last line of a key counts. With --keep-existing, restore them one by one, the ne
 The output of etcdctl get -w json has no TTLs, so its keys with a lease need --lease-ttl. For an
 etcd snapshot, raftctl needs temporary disk space for the keys, and memory for their names.
 
-With --all-groups, deleted objects are skipped, and with --keep-existing also those that exist.`,
+--all-groups leaves a group or object alone if it has its data, so you can repeat it while your
+application runs. With --time or --accept-loss it rolls those back too. It skips deleted objects,
+and with --keep-existing always those that have data.`,
   lock: `
 The command gets the fencing token as RAFT_LOCK_TOKEN and ETCD_LOCK_REV. raftctl forwards signals.
 The lock is held until all processes that the command has started have ended.

@@ -259,6 +259,22 @@ test("one command saves all groups, and one restores them in a new deployment", 
   expect([await server.pairs(), await pairsOf("orders")]).toEqual([["a=1"], saved]);
 });
 
+test.each(["deletes", "replaces"])(
+  "a repeated restore of all groups spares a group whose application %s a key",
+  async (change) => {
+    await raftctl("put a 1");
+    await raftctl("backup --all-groups");
+    server = new BackupClient(new FakeNamespace(["n1"]), { RAFT_BACKUPS: bucket });
+    await raftctl("--group _system restore --into _system");
+    await raftctl("--group default restore --into default");
+    await raftctl(change === "deletes" ? "del a" : "put a 2");
+    expect(await raftctl("restore --all-groups --yes")).toContain("It needed no restore");
+    expect([await server.pairs(), await pairsOf("orders")]).toEqual([change === "deletes" ? [] : ["a=2"], saved]);
+    await raftctl("restore --all-groups --accept-loss --yes");
+    expect(await server.pairs()).toEqual(["a=1"]);
+  },
+);
+
 describe("after an interrupted restore in a new deployment", () => {
   const restore = "--group default restore --into default";
 

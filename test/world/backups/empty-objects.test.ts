@@ -139,6 +139,26 @@ describe.each([
       }),
   );
 
+  test.each(seeds({ share: 4, all: 40 }))(
+    "lose no write, and get no deleted data back, however often all groups are restored (seed %i)",
+    (seed) =>
+      afterLoss(seed % 2 === 0 ? "first" : "renamed", async (world) => {
+        const random = new Random(seed, "repetitions");
+        const counts = new Map([...world.names.map((name) => [name, 2] as const), ["new", 0], ["gone", 0]]);
+        const restore = `restore --all-groups --yes${seed % 4 < 2 ? "" : " --keep-existing"}`;
+        for (let round = 0; round < 3; round += 1) {
+          for (const [name, count] of counts) {
+            if ((await failureOf(world.add(name))) === null) counts.set(name, count + 1);
+          }
+          await world.sleep(2000);
+          if (random.chance(0.5)) await world.backUp();
+          expect(await world.raftctl(restore)).toMatch(/exit 0$/);
+          for (const [name, count] of counts) expect([name, await world.count(name)]).toEqual([name, count]);
+        }
+        expect(await world.raftctl("restore --all-groups --dry-run")).toContain("0 objects would be restored");
+      }),
+  );
+
   test("start empty once they are accepted, alone or with their class, and a refusal lists only once", () =>
     afterLoss("renamed", async (world) => {
       const [one = "", other = ""] = world.names;

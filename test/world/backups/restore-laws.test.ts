@@ -341,7 +341,7 @@ test("one command restores several objects or all, and a wrong name restores non
 test.each(seedsUpTo(8))("the effects of a backup are listed, and then sent once or dropped (seed %i)", (seed) => {
   const random = new Random(seed, "effects");
   const [choice, wereSent] = [seed % 2 === 0 ? "send" : "drop", seed % 4 < 2] as const;
-  const door = (["export", "objects restore ROOM a", "restore --all-groups"] as const)[seed % 3];
+  const door = (["export", "objects restore ROOM a", "restore --all-groups --accept-loss"] as const)[seed % 3];
   const padding = " ".repeat(random.pick([0, 100_000]));
   const texts = Array.from({ length: 1 + random.below(30) }, (_, at) => `m${at}`);
   const sent: string[] = [];

@@ -87,6 +87,8 @@ export interface RestoreOptions extends LoadOptions {
   readonly accept_loss?: boolean | undefined;
   /** Lets `exact` delete keys even if the backup has none. */
   readonly allow_empty?: boolean | undefined;
+  /** Throws `precondition_failed` unless the target awaits this restore. */
+  readonly if_behind?: boolean | undefined;
   /** Uses a backup of a deleted group that had this name. */
   readonly former?: boolean | undefined;
 }

@@ -116,6 +116,12 @@ export interface ObjectRestoreOptions extends CallOptions {
    * `effects_pending`, whose `facts` have their `count`, and the first 100 as `effects`.
    */
   readonly effects?: "send" | "drop" | undefined;
+  /** Throws `precondition_failed` if the object has data here, or is deleted. */
+  readonly if_absent?: boolean | undefined;
+  /** Like `if_absent`, but takes an earlier deployment's backup that the object has not got yet. */
+  readonly if_behind?: boolean | undefined;
+  /** Only chooses the backup. */
+  readonly dry_run?: boolean | undefined;
 }
 
 export interface ObjectRestoreResult extends ObjectIdentity, Pick<ObjectState, "unrestored"> {

@@ -12,6 +12,7 @@
 
 import type { ClusterClient } from "../../../group/client/cluster-client.ts";
 import { ApiError, groupDeleted, ignoring } from "../../../group/base/errors.ts";
+import { isInMaintenance } from "../../../group/base/maintenance.ts";
 import { GroupDirectory } from "../../service/system/groups/directory.ts";
 import { stageOf } from "../../service/system/groups/reconciliation.ts";
 import type { Found } from "../../service/answers.ts";
@@ -117,6 +118,14 @@ export async function planRestore(cluster: ClusterClient, request: RestoreReques
   const moment = attempt.earlier?.moment ?? forNewGroup ?? (await momentIn(archive));
   const warnings = hasAdopted ? [rightsEnded] : [];
   const unfinished = before === null ? [] : await readUnfinished(store);
+  if (
+    request.ifBehind &&
+    attempt.earlier === null &&
+    unfinished.length === 0 &&
+    (await hasData(store, before, moment))
+  ) {
+    throw new ApiError("precondition_failed", `The group ${into.group} does not await a restore.`);
+  }
   const isRepeated = unfinished.some((record) => isAttemptOf(record, request, moment));
   if (takesNewest(request) && attempt.earlier === null) {
     // Only the target's own backups can contain what an unfinished restore has left. The latest one of another group is whole.
@@ -144,6 +153,22 @@ export async function planRestore(cluster: ClusterClient, request: RestoreReques
     isRepeated,
     warnings,
   };
+}
+
+/**
+ * Whether a restore of this state could only undo writes of the group. A move repeats its restore while the deployment is
+ * closed, or after the other deployment has made a newer backup.
+ */
+async function hasData(
+  { cluster, target }: StoreClient,
+  before: RestorePlan["before"],
+  moment: Moment,
+): Promise<boolean> {
+  if (before === null || isUnused(before)) return false;
+  const { start, settings } = (await cluster.leaderStatus(target)).status;
+  if (start !== undefined) return false;
+  if (!isOfOtherDeployment(moment.backup, target.env)) return true;
+  return !isInMaintenance(target.env) && (settings.marks?.restoredMs ?? 0) >= moment.timeMs;
 }
 
 /** A group with backups of its own has existed, whatever the directory says. */

@@ -14,6 +14,8 @@ export interface RestoreRequest {
   readonly former: boolean;
   /** Whether it may replace or delete values of the target that no backup has. */
   readonly acceptsLoss: boolean;
+  /** Whether it is refused for a target that has its data and serves. */
+  readonly ifBehind: boolean;
   /** Whether it may undo revocations and changes of tokens and users. */
   readonly revivesTokens: boolean;
   readonly once: IdempotencyKey | null;

@@ -36,6 +36,7 @@ export function archiveRoutes(registrar: GroupRegistrar): readonly Resource[] {
           "prefix",
           "exact",
           "allow_empty",
+          "if_behind",
           "lease_ttl",
           "accept_loss",
           "revive_tokens",

@@ -89,6 +89,7 @@ function parseRestore({ c, request, headers, target: from, parameters }: GroupRe
     choices,
     former,
     acceptsLoss,
+    ifBehind: parameters.firmFlag("if_behind"),
     revivesTokens,
     once,
     identity,

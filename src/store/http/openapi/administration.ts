@@ -320,6 +320,7 @@ export function backupDescription(): ResourceDescription {
           prefix: textThat("The prefix of the new keys, in place of `only`."),
           exact: flag("`true`: deletes the keys below the prefix that the state lacks."),
           allow_empty: flag("`true`: lets `exact` delete keys if the state has none."),
+          if_behind: flag("`true`: refuses with `precondition_failed` unless the target awaits this restore."),
           lease_ttl: textThat("TTL of leases whose backup does not say it."),
           accept_loss: flag("`true`: replaces or deletes values of the target even if no backup has them."),
           revive_tokens: reviveTokens,
@@ -332,7 +333,7 @@ export function backupDescription(): ResourceDescription {
           Accept: textThat("`text/event-stream` returns a stream that ends with `restored` or `failure`."),
         },
         answers: ok("What became of the keys.", "Restored"),
-        errors: ["not_found", "not_confirmed", "invalid_body", "store_full", "too_many_leases"],
+        errors: ["not_found", "not_confirmed", "precondition_failed", "invalid_body", "store_full", "too_many_leases"],
       },
     },
   };

@@ -31,8 +31,8 @@ interface Operation {
   readonly done: string;
   /** Whether the command fails if it has left out a class or an object. It then also covers objects that the bucket doesn't list. */
   readonly isExhaustive?: true;
-  /** Returns false if it has skipped the object. */
-  readonly run: (visit: Visit) => Promise<boolean>;
+  /** `serving` is for an object that a restore leaves alone, because it has its data. */
+  readonly run: (visit: Visit) => Promise<"done" | "serving" | "skipped">;
 }
 
 const pageObjects = 1000;
@@ -50,7 +50,7 @@ export const savingObjects: Operation = {
       throw new CliError("It is left out, because it was never restored from an earlier deployment.", exitCode.refused);
     }
     await connection.administer((admin) => admin.backUpObject(className, { group }, options));
-    return true;
+    return "done";
   },
 };
 
@@ -72,51 +72,67 @@ export function listingEffects(title: string, { output }: Context): (error: unkn
   };
 }
 
+/**
+ * Whether `--all-groups` restores only what awaits a restore. Each group opens as soon as it has its data, and new objects
+ * serve from the start, so restoring those too would undo acknowledged writes. A rollback must be asked for.
+ */
+export function sparesServing({ time, acceptLoss, keepExisting }: RestoreFlags): boolean {
+  return time === undefined && acceptLoss !== true && keepExisting !== true;
+}
+
+export const rollbackHint = "For a rollback, add --time.";
+
 /** @param report gets the result for each object */
 export function restoringObjects(
   flags: RestoreFlags,
   report?: (result: ObjectRestoreResult) => Promise<void>,
 ): Operation {
-  const { keepExisting = false, dryRun = false } = flags;
   return {
-    done: dryRun ? "would be restored" : "restored",
+    done: flags.dryRun === true ? "would be restored" : "restored",
     async run(visit) {
-      const { state, last_backup: last } = visit.object;
-      if (state === "present" && keepExisting) return false;
-      if (dryRun) return last !== null;
       const result = await restore(visit, flags);
-      if (result !== null) await report?.(result);
-      return result !== null;
+      if (typeof result === "string") return result;
+      await report?.(result);
+      return "done";
     },
   };
 }
 
-async function restore(visit: Visit, { time, effects }: RestoreFlags): Promise<ObjectRestoreResult | null> {
+async function restore(visit: Visit, flags: RestoreFlags): Promise<ObjectRestoreResult | "serving" | "skipped"> {
   const { connection, className, object, options, warn } = visit;
+  const { time, effects, keepExisting, dryRun } = flags;
+  const conditions = { if_absent: keepExisting, if_behind: sparesServing(flags) || undefined, dry_run: dryRun };
   let result;
   try {
     const { group } = object;
     result = await connection
-      .administer((admin) => admin.restoreObject(className, { group }, { ...options, time, effects }))
+      .administer((admin) => admin.restoreObject(className, { group }, { ...options, ...conditions, time, effects }))
       .catch(listingEffects(titleOf({ ...object, class: className }), visit));
   } catch (error) {
+    if (!(error instanceof RaftError)) throw error;
+    if (error.code === "precondition_failed") {
+      if (keepExisting !== true) refuseUnrestored(error.facts as Pick<ObjectRestoreResult, "unrestored">);
+      return "serving";
+    }
     // A missing backup is no failure if the object has not had its first backup yet, or if it was created after the
     // chosen time.
     const mayHaveNone = object.last_backup === null || time !== undefined;
-    if (!(error instanceof RaftError) || error.code !== "not_found" || !mayHaveNone) throw error;
+    if (error.code !== "not_found" || !mayHaveNone) throw error;
     warn(`is left as it is. ${messageOf(error)}`);
-    return null;
+    return "skipped";
   }
-  const { restored, saved, unrestored } = result;
-  if (unrestored !== null) {
-    const cause = "It was called before its restore, so it got a backup of this deployment.";
-    const advice = `For its earlier data, run \`raftctl objects restore\` with --backup ${unrestored.id}`;
-    throw new CliError(`${cause} ${advice}`, exitCode.ambiguous);
-  }
-  if (restored.other_deployment && saved !== null) {
-    warn(`already had data here, which is now in the backup ${saved.id}`);
+  refuseUnrestored(result);
+  if (result.restored.other_deployment && result.saved !== null) {
+    warn(`already had data here, which is now in the backup ${result.saved.id}`);
   }
   return result;
+}
+
+function refuseUnrestored({ unrestored }: Pick<ObjectRestoreResult, "unrestored">): void {
+  if (unrestored === null) return;
+  const cause = "It was called before its restore, so it got a backup of this deployment.";
+  const advice = `For its earlier data, run \`raftctl objects restore\` with --backup ${unrestored.id}`;
+  throw new CliError(`${cause} ${advice}`, exitCode.ambiguous);
 }
 
 /**
@@ -239,7 +255,8 @@ export async function inClass(
   } = {},
 ): Promise<{ readonly failed: number; readonly mayHaveChanged: boolean }> {
   const { connection, output, className, options } = place;
-  let [done, failed, isInDoubt] = [0, 0, false];
+  const counts = { done: 0, serving: 0, skipped: 0 };
+  let [failed, isInDoubt] = [0, false];
   const fail = (subject: string, error: unknown): void => {
     options.signal.throwIfAborted();
     if (!(error instanceof RaftError || error instanceof CliError)) throw error;
@@ -254,7 +271,8 @@ export async function inClass(
     // A restore would create a deleted object again, so it must be named.
     if (object.state === "moved" || (object.state === "deleted" && chosen === undefined)) return;
     try {
-      if (await operation.run({ ...place, object, warn })) done += 1;
+      const outcome = await operation.run({ ...place, object, warn });
+      counts[outcome] += 1;
     } catch (error) {
       // The health registry also has groups that were only looked at.
       if (!others.has(object.group) || !(error instanceof RaftError) || error.code !== "not_found") fail(title, error);
@@ -276,6 +294,9 @@ export async function inClass(
   } catch (error) {
     fail(`The list of ${className}`, error);
   }
+  const { done, serving } = counts;
+  if (serving > 0)
+    output.note(`${className}: ${plural(serving, "object")} needed no restore. ${rollbackHint}`, "yellow");
   output.note(`${className}: ${plural(done, "object")} ${operation.done}`);
   return { failed, mayHaveChanged: isInDoubt || done > 0 };
 }

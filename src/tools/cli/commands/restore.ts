@@ -27,8 +27,8 @@ import { lossesOf, reportRestore } from "../restore/report.ts";
 import { plural } from "../../../support/format.ts";
 import { showElapsed } from "../terminal/progress.ts";
 import { importOptionsOf, keysOf, type RestoreFlags, scopeOfFile, storeOf } from "./backup-file.ts";
-import { forEachGroup, forEachPartition, labelled } from "./each-group.ts";
-import { effectsOption, inGroupsAndObjects, restoringObjects } from "./each-object.ts";
+import { forEachGroup, forEachPartition, labelled, reportStep } from "./each-group.ts";
+import { effectsOption, inGroupsAndObjects, restoringObjects, rollbackHint, sparesServing } from "./each-object.ts";
 import {
   addPartitionsFlag,
   isInUse,
@@ -103,7 +103,7 @@ export function addRestoreCommand(program: Command): void {
     .option("--tenant <name>", "with --only: use this tenant's partition of the source and of the target", parseName)
     .option("--into-tenant <name>", "with --tenant: the tenant that the keys belong to in the target", parseName)
     .addOption(effectsOption())
-    .option("--all-groups", "restore every group into itself, and then the objects of the planned classes");
+    .option("--all-groups", "restore each group and object that awaits it, or with --time all of them");
   addPartitionsFlag(restore).action(async (path: string | undefined, flags: RestoreFlags) => {
     if (flags.abandon === true) return await abandon(restore, flags);
     if ((flags.only !== undefined || flags.exact === true) && (flags.only === "" || flags.prefix === "")) {
@@ -141,11 +141,21 @@ async function restoreAllGroups(command: Command, id: string, flags: RestoreFlag
   const { url } = contextOf(command).connection.settings;
   if (flags.dryRun !== true) {
     const subject = `the keys of all groups at ${url}, and the objects of its planned classes,`;
-    await confirm(`This replaces ${subject} by their backups, and restores its tokens.`, flags.yes);
+    const question = sparesServing(flags)
+      ? `This restores the groups and objects at ${url} that lack their data, and its tokens.`
+      : `This replaces ${subject} by their backups, and restores its tokens.`;
+    await confirm(question, flags.yes);
   }
   let isMove = false;
   const restoreOne = async (context: Context): Promise<void> => {
-    const result = await restoreFromBucket(id, { ...flags, into: context.connection.group }, context);
+    const { group: into } = context.connection;
+    // A restore of the system group undoes no change.
+    const ifBehind = sparesServing(flags) && into !== "_system";
+    const result = await restoreFromBucket(id, { ...flags, into }, context, ifBehind).catch((error: unknown) => {
+      if (error instanceof RaftError && error.code === "precondition_failed") return null;
+      throw error;
+    });
+    if (result === null) return await reportStep(context, { serving: true }, `It needed no restore. ${rollbackHint}`);
     isMove ||= result.other_deployment === true;
     await reportRestore(result, flags, labelled(context), true);
   };
@@ -544,7 +554,12 @@ async function confirmPreview(
   if (warnings.length > 0) await confirm(warnings.join(" "), flags.yes);
 }
 
-function restoreFromBucket(id: string, flags: RestoreFlags, { connection, output }: Context): Promise<ImportResult> {
+function restoreFromBucket(
+  id: string,
+  flags: RestoreFlags,
+  { connection, output }: Context,
+  ifBehind = false,
+): Promise<ImportResult> {
   const { into = "", time, revision, only, exact, former } = flags;
   const options = {
     ...importOptionsOf(flags),
@@ -555,6 +570,7 @@ function restoreFromBucket(id: string, flags: RestoreFlags, { connection, output
     exact,
     former,
     allow_empty: flags.allowEmpty,
+    ...(ifBehind && { if_behind: true }),
   };
   const restore = (): Promise<ImportResult> =>
     new Attempts(id, output).run(flags.dryRun !== true, (signal) => {
