@@ -43,9 +43,10 @@ export class ObjectSources implements Sources {
   }
 
   async find(): Promise<Obstacle | null> {
+    // Nodes outside come first, because they have the writes that a backup lacks.
     const found = await Promise.all([
-      this.findSaved().catch(() => this.silence),
       findOutside(this.visitor, this.subject, this.remedy),
+      this.findSaved().catch(() => this.silence),
     ]);
     if (found.every((one) => one?.cause === undefined)) return firstOf(found);
     const acceptance = await this.readAcceptance().catch(() => undefined);

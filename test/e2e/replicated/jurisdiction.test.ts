@@ -100,6 +100,8 @@ beforeAll(async () => {
   };
   writeFileSync(join(folder, "worker.js"), source);
   writeFileSync(join(folder, "wrangler.json"), JSON.stringify(configuration));
+  const buckets = [{ binding: "RAFT_BACKUPS", bucket_name: "backups" }];
+  writeFileSync(join(folder, "with-bucket.json"), JSON.stringify({ ...configuration, r2_buckets: buckets }));
   cluster = await startCluster({ config: join(folder, "wrangler.json") });
 });
 
@@ -178,4 +180,13 @@ test("each kind of call stays inside, and no name leaves", async () => {
   const seen = (await ask("seen")) as [place: string, name: string | null][];
   const outside = seen.flatMap(([place, name]) => (place === "outside" && name !== null ? name : []));
   expect([seen.length > 50, outside.filter((name) => /^(?:in|many|reminded)|0{55}/.test(name))]).toEqual([true, []]);
+});
+
+test("the refusal of an object with a backup names its newer data outside", async () => {
+  await cluster.reset();
+  await cluster.restart({ config: join(folder, "with-bucket.json") });
+  await ask("call", "OWN", "saved", "add", 7);
+  expect((await cluster.fetch("/raft/v1/objects/OWN/backups?name=saved", { method: "POST" })).status).toBe(201);
+  await cluster.restart({ vars: { RAFT_JURISDICTION: "eu" } });
+  expect(await ask("call", "OWN", "saved", "add", 1)).toMatch(/created outside.*remove the setting/);
 });
