@@ -97,7 +97,7 @@ const harmless: readonly (readonly [names: string, values: readonly unknown[]])[
   ["method query headers body", [undefined, null, ""]],
   // A flag without a value is false.
   ["ifAbsent ifPresent previous keepLease reverse keysOnly values sliding initial", [undefined, null, ""]],
-  ["disconnect status deleted recreate partitioned fresh force former if_absent dry_run", [undefined]],
+  ["disconnect status deleted recreate partitioned fresh force former if_absent if_behind dry_run", [undefined]],
   ["exact allow_empty accept_loss revive_tokens compare onward failing", [undefined]],
   // A read begins at its first page, or in the present. The root of a tree has the empty prefix.
   ["start end cursor after delimiter from events revision limit pageSize maxEntries", [undefined, null, ""]],
