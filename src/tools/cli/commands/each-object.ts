@@ -295,8 +295,9 @@ export async function inClass(
     fail(`The list of ${className}`, error);
   }
   const { done, serving } = counts;
-  if (serving > 0)
+  if (serving > 0) {
     output.note(`${className}: ${plural(serving, "object")} needed no restore. ${rollbackHint}`, "yellow");
+  }
   output.note(`${className}: ${plural(done, "object")} ${operation.done}`);
   return { failed, mayHaveChanged: isInDoubt || done > 0 };
 }

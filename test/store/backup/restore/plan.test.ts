@@ -43,6 +43,7 @@ async function backedUp() {
       choices,
       former: false,
       acceptsLoss: false,
+      ifBehind: false,
       revivesTokens: false,
       once: null,
       identity: [],
