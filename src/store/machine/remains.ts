@@ -18,8 +18,8 @@ interface Sources {
 }
 
 const dayMs = 86_400_000;
-/** How long a change is given to reach the bucket. The mark of the saved revision is rarely renewed. */
-const backupMs = dayMs / 4;
+/** How long a change is given to reach the bucket: most of the bound's last day. The mark of the saved revision is rarely renewed. */
+const backupMs = 20 * 3_600_000;
 /** A window opens at least this long before its end, so that the followers find it open too. */
 const earlyMs = 60_000;
 
@@ -92,7 +92,7 @@ export class Remains {
     if (first === null) return null;
     const { fromMs, byMs } = windowAfter(first.time_ms + ageMs);
     if (timeMs < fromMs) return { fromMs, byMs };
-    const savedMs = Math.min(this.savedMs(first.revision), byMs + backupMs);
+    const savedMs = this.savedMs(first.revision);
     return { fromMs: Math.max(fromMs, savedMs - earlyMs), byMs: savedMs > fromMs ? savedMs : byMs };
   }
 
@@ -103,8 +103,9 @@ export class Remains {
   private savedMs(revision: number): number {
     const { meta, history } = this.sources.parts;
     if (revision === meta.revision || revision < (this.sources.savedRevision?.() ?? Infinity)) return 0;
-    // A revision without changes has no time of its own.
-    return (history.after(history.firstPosition(revision + 1, meta) - 1)?.time_ms ?? meta.timeMs) + backupMs;
+    const next = history.after(history.firstPosition(revision + 1, meta) - 1);
+    // A revision without changes still shows the state before it (`hasLastState`).
+    return next?.revision === revision + 1 ? next.time_ms + backupMs : 0;
   }
 
   /** Null for a store that keeps its remains. No change is deleted before a backup could have saved it. */

@@ -2,7 +2,7 @@
 
 import { expect, test } from "vitest";
 import { keysWith, kinds, lose, withKept } from "../backups/kept-groups.ts";
-import { day, hour } from "../world.ts";
+import { day, hour, minute } from "../world.ts";
 import { placesOf } from "./customers.ts";
 
 test.each(kinds)("a deleted text leaves the nodes and the bucket of a quiet %s, which then stays idle", (kind) =>
@@ -36,5 +36,45 @@ test.each(kinds)("a deleted text leaves the nodes and the bucket of a quiet %s, 
     lose(kept, "shop");
     expect((await kept.restore("shop")).status).toBe(200);
     expect(await kept.read("shop")).toEqual(["STAYS"]);
+  }),
+);
+
+test.each([
+  { idleDays: 31.9, untilTriggerMs: 18 * hour, readsFirst: false },
+  { idleDays: 100, untilTriggerMs: 23 * hour, readsFirst: true },
+  { idleDays: 100, untilTriggerMs: hour, readsFirst: false },
+])("the backups of a store that is used again as its history expires have no gap: %j", (given) =>
+  withKept("store", {}, async (kept) => {
+    const { world } = kept;
+    const deploy = (history: object): void => {
+      world.variables["RAFT_HISTORY"] = history;
+      world.updateObjects("immediate");
+    };
+    const ofNewProject = world.variables["RAFT_HISTORY"] as object;
+    deploy({ keepRevisions: 100_000 });
+    await kept.create("shop");
+    for (const text of ["GONE", "STAYS"]) await kept.add("shop", text);
+    await kept.trigger();
+    await kept.remove("shop", "GONE");
+    for (const days of [1, given.idleDays - 1]) await world.sleep(days * day).then(kept.trigger);
+    deploy(ofNewProject);
+
+    const states = new Map([[new Date(Date.now() - day).toISOString(), ["STAYS"]]]);
+    if (given.readsFirst) await kept.read("shop").then(() => world.sleep(minute));
+    for (const text of ["A", "B"]) {
+      await kept.add("shop", text);
+      await world.sleep(minute);
+      states.set(new Date().toISOString(), await kept.read("shop").then((keys) => [...keys]));
+      await world.sleep(minute);
+    }
+    await world.sleep(given.untilTriggerMs);
+    expect(await kept.trigger()).toBeNull();
+    await world.sleep(day - given.untilTriggerMs);
+    expect(placesOf(world, "GONE")).toEqual([]);
+    for (const [time, keys] of states) {
+      const reply = await world.ask("weur", "POST", `groups/shop/restore?into=shop&exact=true&time=${time}`);
+      expect(reply).toMatchObject({ status: 200 });
+      expect(await kept.read("shop")).toEqual(keys);
+    }
   }),
 );

@@ -39,13 +39,20 @@ export async function hasLastState(
   // Even an equal state, as of two empty groups, must not make two deployments continue one backup.
   if (isOfOtherDeployment(backup, target.env)) return false;
   const { revision } = lastOf(backup);
-  const hasTime = await hasTimeOf(askLeader(cluster, target), backup);
+  const leader = askLeader(cluster, target);
+  const hasTime = await hasTimeOf(leader, backup);
   if (hasTime !== null) return hasTime;
-  const own = await RevisionReader.open(cluster, target, { prefix: noBytes, revision })
-    .then(({ ask }) => sumOfGroup(ask, backup))
-    .catch(returning("compacted", "future_revision"));
-  if (own instanceof ApiError) return own.code === "compacted" ? null : false;
-  return await hasSum(archive, backup, own, target);
+  const hasKeysAt = async (at: number): Promise<boolean | null> => {
+    const own = await RevisionReader.open(cluster, target, { prefix: noBytes, revision: at })
+      .then(({ ask }) => sumOfGroup(ask, backup, at))
+      .catch(returning("compacted", "future_revision"));
+    if (own instanceof ApiError) return own.code === "compacted" ? null : false;
+    return await hasSum(archive, backup, own, target);
+  };
+  // To delete what its last change has replaced, a store compacts to a further revision without changes, which has no time.
+  const isRaised = (await readStampMs(leader, revision)) === null && (await readStampMs(leader, revision + 1)) === 0;
+  if (!isRaised) return await hasKeysAt(revision);
+  return (await hasKeysAt(revision + 1)) === true ? true : null;
 }
 
 /**
@@ -98,14 +105,13 @@ async function hasSum(archive: Archive, backup: Backup, sum: bigint, target: Tar
 }
 
 /**
- * Adds up the checksums of the group's keys at the backup's last revision. For an incomplete copy, it stops after that
- * copy's last key.
+ * Adds up the checksums of the group's keys at a revision. For an incomplete copy, it stops after that copy's last key.
  */
-async function sumOfGroup(ask: Ask, backup: Backup): Promise<bigint> {
+async function sumOfGroup(ask: Ask, backup: Backup, revision = lastOf(backup).revision): Promise<bigint> {
   let sum = 0n;
   let after: Uint8Array | null = null;
   do {
-    const query = pageOf(noBytes, lastOf(backup).revision, after);
+    const query = pageOf(noBytes, revision, after);
     const page: Found<"list"> = foundIn("list", await ask(query));
     for (const item of page.items) {
       if (backup.after !== null && compareBytes(item.key, backup.after) > 0) return sum;

@@ -52,9 +52,7 @@ export async function findMoment(
   // Release 0.2.0 did not set `beginsHistory`, so a lower revision also counts as the start of a new history.
   const hasEnded = next === undefined || next.beginsHistory || next.revision < last.revision;
   if (hasEnded) return { backup, revision: last.revision, timeMs: last.timeMs };
-  // A revision without a time is that of a raise, which changes no key.
-  const isUnchanged = next.revision === last.revision || (next.revision === last.revision + 1 && next.stampMs === 0);
-  if (timeMs === last.timeMs || isUnchanged) return { backup, revision: last.revision, timeMs };
+  if (timeMs === last.timeMs || next.revision === last.revision) return { backup, revision: last.revision, timeMs };
   const [from, to] = [last.timeMs, next.timeMs].map((ms) => new Date(ms).toISOString());
   const reason = "because the history was compacted or lost before a backup read it. Give one of these times";
   throw new ApiError("not_found", `No backup has the states after ${from} and before ${to}, ${reason}.`);
