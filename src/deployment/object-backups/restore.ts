@@ -120,6 +120,10 @@ export async function restoreBackup(
   };
   await kind.restore(target, opening(found, group, backup), { effects, name, save });
   if (backup.registry !== registry.id) await inherit(found, target, object, backup);
+  else if (state === "deleted") {
+    // The object's own notice can fail. While the entry says `deleted`, the loss of its nodes would let its backups expire.
+    await registry.register({ group, name, state: "present", ...kind.marks }).catch(ignoringLock);
+  }
   await forgetRefusedBackups(found, group).catch(ignoring("unavailable"));
   return saved;
 }

@@ -133,6 +133,8 @@ export class Tour {
       const status = await (await findKind(this.found, group)).status(this.targetOf(group), "stale").catch(returning());
       if (status instanceof Error || status.isHalfRestored) return;
       if (status.state !== "absent") return await this.host.backUp(group);
+      // The nodes of an object that was restored and then lost have no data either.
+      if (entry?.state === "present") return;
     } else if (state !== "deleted") return;
     // The record of the deletion goes last, so that the next tour finds an interrupted purge.
     if (!(await this.delete(deleted.slice(0, -1)))) return;

@@ -137,6 +137,35 @@ describe.each(["class", "machine"] as const)("a group of a %s", (kind) => {
         expect(textsIn(kept)).toContain("GONE");
       }
     }));
+
+  test.each([true, false])("keeps that also if it is lost before its next backup (notices arrive: %s)", (arrive) =>
+    withKept(kind, plan, async (kept) => {
+      await deleteBoth(kept);
+      await passDays(kept, 1);
+      // The bucket fails for the nodes, and not for the Worker.
+      kept.bucket.failure = (method) =>
+        !arrive && method === "put" && kept.world.timeline.current.name.includes("/")
+          ? { when: "before", message: "R2 is down" }
+          : undefined;
+      expect(await kept.restore("ada")).toMatchObject({ status: 200 });
+      await kept.world.sleep(60_000);
+      lose(kept, "ada");
+      kept.bucket.failure = () => undefined;
+      await passDays(kept, 6);
+      expect(await kept.restore("ada")).toMatchObject({ status: 200 });
+      expect(await kept.read("ada")).toEqual(["GONE"]);
+    }),
+  );
+
+  test.each([true, false])("that is created again without data loses its former backups (it is read: %s)", (isRead) =>
+    withKept(kind, plan, async (kept) => {
+      await deleteBoth(kept);
+      await kept.create("ada");
+      if (isRead) await kept.read("ada");
+      await passDays(kept, 4);
+      expect(textsIn(kept)).toEqual(["KEPT"]);
+    }),
+  );
 });
 
 test("a state machine whose restore has erased its nodes and ended keeps its backups", () =>
@@ -187,6 +216,40 @@ test("a deployment deletes no file of another one, and no foreign key", async ()
     await passDays(kept, 90, 30 * day);
     expect(bucket.fake.keys).toEqual(expect.arrayContaining([...keys, ...foreign]));
     expect([textsIn(kept), keysWith(bucket.fake, "OWN")]).toEqual([["GONE", "STRUCK", "KEPT"], []]);
+  });
+});
+
+test("a deployment neither follows nor removes another one's record of a deleted group", async () => {
+  const inDeployment = (id: string, scene: (kept: Kept) => Promise<void>) =>
+    withKept("store", plan, async (kept) => {
+      const envOf = kept.world.envOf.bind(kept.world);
+      kept.world.envOf = (from) => {
+        const env = envOf(from);
+        const idFromName = env.RAFT_NODE.idFromName.bind(env.RAFT_NODE);
+        env.RAFT_NODE.idFromName = (name) =>
+          Object.assign(idFromName(name), name === "deployment" && { toString: () => id });
+        return env;
+      };
+      await scene(kept);
+    });
+  let records: readonly string[] = [];
+  await inDeployment("other", async (kept) => {
+    await kept.world.sleep(hour);
+    await deleteBoth(kept);
+    records = kept.bucket.keys.filter((key) => key.startsWith("ada/deleted/"));
+  });
+  expect(records).toHaveLength(1);
+  await inDeployment("own", async (kept) => {
+    await kept.create("ada");
+    await kept.add("ada", "GONE");
+    await kept.trigger();
+    await passDays(kept, 2);
+    for (const key of records) await kept.bucket.binding.put(key, "");
+    await kept.delete("ada");
+    await passDays(kept, 3);
+    expect(textsIn(kept)).toEqual(["GONE"]);
+    await passDays(kept, 2);
+    expect(kept.bucket.keys.filter((key) => key.startsWith("ada/"))).toEqual(records);
   });
 });
 

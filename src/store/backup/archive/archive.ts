@@ -8,7 +8,7 @@
  *     shop/20261224T180000Z/leases-….ndjson.gz      renewals of leases
  *     shop/20261224T180000Z/settings.json           the group's nodes and settings
  *     shop/restores/….json                          the progress of a restore
- *     shop/deleted/…                                the epoch and the time of a deletion of the group
+ *     shop/deleted/…                                the epoch, the time and the deployment of a deletion of the group
  *
  * There is no index. `list` builds each `Backup` from the custom metadata of these objects.
  *
@@ -92,6 +92,8 @@ export interface Restored {
 export interface Deletion {
   readonly epoch: number;
   readonly timeMs: number;
+  /** Identifies the deployment. Another one with this bucket has its own group of this name. */
+  readonly owner: string;
 }
 
 const partDigits = 6;
@@ -102,7 +104,7 @@ const revisionDigits = 16;
  * out, because an operator's copy of an object under another name has the same metadata.
  */
 const ownName =
-  /^(?:\d{8}T\d{6}Z\/(?:(?:keys|since|leases)-\d+\.ndjson\.gz|(?:settings|matched|lost)\.json)|restores\/[^/]+\.json|deleted\/\d+-\d+)$/;
+  /^(?:\d{8}T\d{6}Z\/(?:(?:keys|since|leases)-\d+\.ndjson\.gz|(?:settings|matched|lost)\.json)|restores\/[^/]+\.json|deleted\/\d+-\d+-[^/]+)$/;
 
 /** The group whose backups an archive shows. */
 export interface Owner {
@@ -407,10 +409,10 @@ export class Archive {
     await this.deleteAll(all.filter(({ uploaded }) => uploaded.getTime() < beforeMs).toSorted(byUpload));
   }
 
-  async deletions(): Promise<readonly Deletion[]> {
+  async deletions(owner: string): Promise<readonly Deletion[]> {
     return (await this.described()).flatMap(({ key }) => {
-      const [, epoch, timeMs] = /^deleted\/(\d+)-(\d+)$/.exec(key.slice(this.folder.length)) ?? [];
-      return epoch === undefined ? [] : { epoch: Number(epoch), timeMs: Number(timeMs) };
+      const [, epoch, timeMs, by] = /^deleted\/(\d+)-(\d+)-(.+)$/.exec(key.slice(this.folder.length)) ?? [];
+      return by === owner ? { epoch: Number(epoch), timeMs: Number(timeMs), owner } : [];
     });
   }
 
@@ -422,8 +424,8 @@ export class Archive {
     await this.deleteAll(deletions.map((one) => ({ key: this.deletionKey(one) })));
   }
 
-  private deletionKey({ epoch, timeMs }: Deletion): string {
-    return `${this.folder}deleted/${epoch}-${timeMs}`;
+  private deletionKey({ epoch, timeMs, owner }: Deletion): string {
+    return `${this.folder}deleted/${epoch}-${timeMs}-${owner}`;
   }
 
   /**

@@ -22,7 +22,11 @@ import { deploymentOf, isOfOtherDeployment } from "./deployment.ts";
 import { readDeletedEpoch } from "./open-archive.ts";
 
 export function readStoreHorizonMs(env: Env, bucket: R2Bucket, keepDays: number): Promise<number> {
-  return readHorizonMs(bucket, deploymentOf(env)?.slice(0, 16) ?? "store", keepDays);
+  return readHorizonMs(bucket, ownerOf(env), keepDays);
+}
+
+function ownerOf(env: Env): string {
+  return deploymentOf(env)?.slice(0, 16) ?? "store";
 }
 
 /** Deletes the expired backups of the archive's own group. It does not wake that group. */
@@ -58,7 +62,7 @@ export async function expireAll(
   const left = await listFormer();
   const isSpent = (deletion: Deletion): boolean =>
     deletion.timeMs <= horizonMs && !left.some((backup) => hasEnded(backup, deletion));
-  await archive.forgetDeletions((await archive.deletions()).filter(isSpent));
+  await archive.forgetDeletions((await archive.deletions(ownerOf(target.env))).filter(isSpent));
 }
 
 /** Without its backup, a running or interrupted restore would leave its target between two states. */
@@ -86,7 +90,7 @@ async function dueAfterDeletions(
   former: readonly Backup[],
   horizonMs: number,
 ): Promise<readonly Backup[]> {
-  const deletions = await archive.deletions();
+  const deletions = await archive.deletions(ownerOf(target.env));
   const unrecorded = former.filter((backup) => !deletions.some((one) => hasEnded(backup, one)));
   const due = new Set([
     ...former.filter((backup) => deletions.some((one) => one.timeMs <= horizonMs && hasEnded(backup, one))),
@@ -96,8 +100,9 @@ async function dueAfterDeletions(
   // A higher epoch in the folder proves nothing, because another deployment can have written it.
   const [timeMs, epoch] = [Math.ceil(Date.now()), await readDeletedEpoch(cluster, target)];
   if (epoch === undefined) return [];
-  if (unrecorded.some((backup) => hasEnded(backup, { epoch, timeMs }))) await archive.addDeletion({ epoch, timeMs });
-  return [...due].filter((backup) => hasEnded(backup, { epoch, timeMs }));
+  const found = { epoch, timeMs, owner: ownerOf(target.env) };
+  if (unrecorded.some((backup) => hasEnded(backup, found))) await archive.addDeletion(found);
+  return [...due].filter((backup) => hasEnded(backup, found));
 }
 
 /** After a loss of the directory, a later group can have the epoch of a deleted one. So the time counts too. */
