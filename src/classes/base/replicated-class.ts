@@ -151,6 +151,8 @@ export interface Elsewhere {
   readonly name: string | null;
   /** Whether the object may start without `requireStart`. */
   mayStart(): boolean;
+  /** Whether `requireStart` has found the object's data. */
+  hasFoundData(): boolean;
   /** Rejects if the bucket or another jurisdiction has the object, or does not respond. */
   requireStart(): Promise<void>;
   /** Rejects if the plain object of this name has data, or does not respond. Missing if none can exist. */

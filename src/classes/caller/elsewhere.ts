@@ -8,6 +8,7 @@ import type { Elsewhere } from "../base/replicated-class.ts";
 import { isIndexGroup } from "../calls/id-index.ts";
 import { isUnique } from "../calls/ids.ts";
 import { isRehearsalGroup, plainGroupOf } from "../calls/object-names.ts";
+import type { CallBudget } from "../../node/transport/call-budget.ts";
 import { requireNoPlainData } from "../transfer/former-object.ts";
 import { moverOf } from "./move-source.ts";
 import { isMoveTarget } from "./moving.ts";
@@ -16,7 +17,7 @@ import { isMoveTarget } from "./moving.ts";
 const waitMs = 5000;
 
 /** @param isSettled whether the group was accepted as empty, or was created again after its deletion */
-export function elsewhereOf(visitor: Visitor, isSettled: () => boolean): Elsewhere {
+export function elsewhereOf(visitor: Visitor & { readonly budget: CallBudget }, isSettled: () => boolean): Elsewhere {
   const { env, group, budget } = visitor;
   const isOwn = isIndexGroup(group) || isRehearsalGroup(group);
   const hasOtherSources = !isOwn && (env.RAFT_BACKUPS !== undefined || env.RAFT_JURISDICTION !== undefined);
@@ -26,6 +27,7 @@ export function elsewhereOf(visitor: Visitor, isSettled: () => boolean): Elsewhe
   return {
     name: plainGroupOf(group),
     mayStart: () => !hasOtherSources || check.hasPassed || isSettled(),
+    hasFoundData: () => check.hasFoundData,
     requireStart: async () => {
       const refusal = await check.refusal(waitMs);
       if (refusal === null) return;

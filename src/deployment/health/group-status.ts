@@ -4,14 +4,14 @@ import { plansClass } from "../../group/backups/backup-plan.ts";
 import { readBackupNote } from "../../store/backup/archive/outcomes.ts";
 import { type BackupState, backupStateOf, identityOf } from "./backup-age.ts";
 import { costOf, usageOf } from "./cost.ts";
-import { emptyStartFindings } from "./empty-start.ts";
+import { emptyStartFindings, unstartedFindings } from "./empty-start.ts";
 import { type Finding, finding, halfRestored, healthOf } from "./findings.ts";
 import { groupStateOf, isHalfRestored } from "./group-state.ts";
 import { reportAfterMigration } from "./survey-steps.ts";
 import { workFindings } from "./failing-work.ts";
 import { findUnheardPeers } from "./unheard-peers.ts";
 import { type GroupReport, maxStatusMs } from "../../group/administration/node-status.ts";
-import { boundClasses } from "../lookup/classes.ts";
+import { boundClasses, classBindings } from "../lookup/classes.ts";
 import type { Env } from "../../support/settings/env.ts";
 import { isBoundName } from "../../group/base/group-name.ts";
 import { awaitUpTo } from "../../support/time/time.ts";
@@ -63,6 +63,8 @@ function boundExtras(env: Env, { name, target }: NamedGroup): (report: GroupRepo
   const registered = awaitUpTo(Promise.resolve(reads?.catch(() => undefined)), maxStatusMs);
   return async (report) => {
     const [entry, failures = []] = (await registered) ?? [];
+    const [, nodes] = classBindings(env).find(([binding]) => name.startsWith(`${binding}/`)) ?? [];
+    const closed = nodes ? await unstartedFindings({ ...env, RAFT_NODE: nodes }, target.group, report) : [];
     const atMs = entry?.lastBackup?.timeMs;
     const last =
       atMs === undefined
@@ -70,7 +72,9 @@ function boundExtras(env: Env, { name, target }: NamedGroup): (report: GroupRepo
         : { time: new Date(atMs).toISOString(), age_ms: Math.max(0, Date.now() - atMs) };
     return {
       backup: found === undefined ? null : { planned: plansClass(env, found.name), ...last },
-      findings: isHalfRestored(report) ? [halfRestored] : failures.map(({ reason }) => backupFailed(reason)),
+      findings: isHalfRestored(report)
+        ? [halfRestored]
+        : [...closed, ...failures.map(({ reason }) => backupFailed(reason))],
     };
   };
 }

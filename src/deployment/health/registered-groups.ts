@@ -35,6 +35,7 @@ import {
   startFailed,
   withFindings,
 } from "./findings.ts";
+import { unstartedFindings } from "./empty-start.ts";
 import { workFindings, workJson } from "./failing-work.ts";
 import { groupStateOf, isHalfRestored } from "./group-state.ts";
 import { askGroups, type NodeSummary, reportAfterStart, summaryOf, type SurveyedGroup } from "./survey-steps.ts";
@@ -151,7 +152,8 @@ async function check(
   // A node that has left memory has forgotten why its class does not start.
   const step = report.newest === undefined ? -1 : (report.newest.status.startup?.step ?? startSteps.running);
   const remembered = fault.text !== undefined && step <= (fault.step ?? -1) ? [startFailed([], fault.text)] : [];
-  const found = healthOf(state, isHalfRestored(report) ? [halfRestored] : [], target.members, unheard, {
+  const closed = isHalfRestored(report) ? [halfRestored] : await unstartedFindings(binding.env, group, report);
+  const found = healthOf(state, closed, target.members, unheard, {
     name: nameOf(binding, group),
     kind,
   });
@@ -193,7 +195,7 @@ const suspicions: Readonly<Partial<Record<string, string>>> = {
   start_failed: "A call has failed because the state machine does not start.",
   store_full: "The storage is full.",
   data_disputed: "The data of the nodes differs, and no majority agrees.",
-  awaits_restore: halfRestored.text,
+  awaits_restore: "The group refuses calls until it is restored.",
   node_paused: "A node has stopped at an entry.",
   node_down: "A voter does not respond to the leader.",
   node_lags: "A node has no space for a snapshot, so it can't catch up.",

@@ -88,6 +88,8 @@ interface ClassHooks {
     readonly failure?: string;
     readonly awaitsRestore?: true;
     readonly isMigrating?: boolean;
+    /** See `StartGate.unstarted`. */
+    readonly unstarted?: "unchecked" | "refused";
   };
 }
 

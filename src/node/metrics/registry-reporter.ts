@@ -17,6 +17,7 @@ import {
   startSteps,
 } from "../protocol/registry.ts";
 import type { Timers } from "../base/timers.ts";
+import type { StartGate } from "../start/start-gate.ts";
 import type { Node } from "../node.ts";
 import { heardVoters, warningOf } from "./leader-warnings.ts";
 
@@ -29,6 +30,7 @@ type Send = (report: RegistryReport) => Promise<unknown>;
 export class RegistryReporter {
   private readonly send: Send;
   private readonly timers: Timers;
+  private readonly gate: () => StartGate | null;
   /** The last report with its term, and when it may be repeated. */
   private last = { key: "", dueMs: 0 };
   private unsent: RegistryReport | null = null;
@@ -39,7 +41,8 @@ export class RegistryReporter {
   /** When the group last woke, or this node last followed another, by the node's clock. */
   private wokeMs = Infinity;
 
-  constructor(send: Send, timers: Timers) {
+  constructor(send: Send, timers: Timers, gate: () => StartGate | null) {
+    this.gate = gate;
     this.send = send;
     this.timers = timers;
   }
@@ -53,7 +56,9 @@ export class RegistryReporter {
     if (!node.driver.isActive) return;
     this.node = node;
     const owed = node.monitoring.takeDueReport();
-    const report = faultOf(node) ?? this.servedReport(node, hasServed);
+    const unstarted = this.gate()?.unstarted ?? node.driver.machine.startup?.unstarted;
+    const fault = faultOf(node, unstarted === "refused");
+    const report = fault ?? (unstarted === undefined ? this.servedReport(node, hasServed) : null);
     if (owed !== undefined) return this.report(report ?? owed);
     if (report === null) return;
     // The figures of work change often, so they wait for the next repetition, or until the group is idle.
@@ -121,14 +126,14 @@ function isWell(report: RegistryReport | undefined): boolean {
   return report === undefined || (report.state === "served" && report.warning === undefined);
 }
 
-function faultOf(node: Node): RegistryReport | null {
+function faultOf(node: Node, isRefused: boolean): RegistryReport | null {
   const { group } = node.stored.identity;
   const { raft, machine, replica } = node.driver;
   if (replica.divergence?.state === "disputed") return { group, state: "suspect", code: "data_disputed" };
   if (node.isPaused) return { group, state: "suspect", code: "node_paused" };
   if (raft.role !== "leader") return null;
   const { step = startSteps.running, failure, awaitsRestore } = machine.startup ?? {};
-  if (awaitsRestore || awaitsImport(node.membership.settings)) {
+  if (isRefused || awaitsRestore || awaitsImport(node.membership.settings)) {
     return { group, state: "suspect", code: "awaits_restore" };
   }
   if (failure !== undefined) {

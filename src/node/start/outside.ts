@@ -26,7 +26,7 @@ export interface Visitor {
   /** With the Worker's own binding of the class, and the jurisdiction that the platform enforces. */
   readonly env: Env;
   readonly group: string;
-  readonly budget: CallBudget;
+  readonly budget: Pick<CallBudget, "run">;
 }
 
 /** An object of a replicated class can't start without its name, so it responds with this error. */

@@ -63,6 +63,11 @@ export class StartCheck {
     this.record = record;
   }
 
+  /** Whether the last search has found the group's data. */
+  get hasFoundData(): boolean {
+    return !this.hasPassed && this.last?.obstacle.cause !== undefined;
+  }
+
   /** Returns null if the group may start. Never rejects. */
   async refusal(timeoutMs: number): Promise<Refusal | null> {
     if (this.hasPassed) return null;

@@ -60,6 +60,12 @@ export class StartGate {
     return !this.group.hasOtherSources || this.hasStarted ? undefined : "unchecked";
   }
 
+  /** For a group that has never been used: whether its data may be elsewhere, or has been found there. */
+  get unstarted(): "unchecked" | "refused" | undefined {
+    if (this.status !== "unchecked") return undefined;
+    return this.group.check.hasFoundData ? "refused" : "unchecked";
+  }
+
   private get restoring(): Refusal | undefined {
     return this.group.marks()?.closed === 1 ? this.group.restoring : undefined;
   }

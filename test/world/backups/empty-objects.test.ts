@@ -139,6 +139,23 @@ describe.each([
       }),
   );
 
+  test.each([/restore/, /accept-empty.*--all/])("are named by health from their first refusal until %s", (remedy) =>
+    afterLoss("first", async (world) => {
+      const awaiting = async (): Promise<unknown[]> =>
+        (await world.http("deployment/health")).findings.filter(({ code }) => code === "awaits_restore");
+      await failureOf(world.add("a"));
+      await world.add("new");
+      for (const waitMs of [5000, dayMs]) {
+        await world.sleep(waitMs);
+        expect(await awaiting()).toMatchObject([{ group: "ROOM/a", advice: expect.stringMatching(remedy) as unknown }]);
+      }
+      expect(await world.raftctl("status --once --group ROOM/a")).toContain("refuses calls");
+      await follow(world, "a", remedy);
+      await world.sleep(50_000);
+      expect(await awaiting()).toEqual([]);
+    }),
+  );
+
   test.each(seeds({ share: 4, all: 40 }))(
     "lose no write, and get no deleted data back, however often all groups are restored (seed %i)",
     (seed) =>
@@ -168,7 +185,8 @@ describe.each([
       expect(world.r2.calls.filter((call) => call.startsWith("list"))).toEqual([]);
       await follow(world, one, /accept-empty(?!.*--all)/);
       await world.deploy();
-      expect([await world.count(one), await world.findings()]).toEqual([0, ["awaits_restore"]]);
+      // One finding is about the class, and one about the object that was refused.
+      expect([await world.count(one), await world.findings()]).toEqual([0, ["awaits_restore", "awaits_restore"]]);
       await follow(world, other, /accept-empty.*--all/);
       await world.add(other);
       await world.sleep(2000);
