@@ -1,9 +1,12 @@
 /** Sends the same random calls to a real etcd and to this store, until a response differs. */
 
 import { parseArgs } from "node:util";
-import { compareWithEtcd } from "../test/store/etcd/compare/compare.ts";
+import { provideWorkerdModules } from "../test/fuzz/workerd-modules.ts";
 import { hint, isInstalled, startEtcd } from "../test/store/etcd/compare/etcd-server.ts";
 import { formatTally, skippedExitCode } from "./lib/tally.ts";
+
+provideWorkerdModules();
+const { compareWithEtcd } = await import("../test/store/etcd/compare/compare.ts");
 
 const { values } = parseArgs({
   options: {

@@ -48,8 +48,9 @@ class Store {
     } catch (error) {
       const { name, code, message } = error as client.RaftError;
       if (name !== "RaftError") throw error;
-      // A call on tables learns only from the nodes that this group has none.
-      if (!code.startsWith("invalid_") || message.includes("has keys, not tables")) return undefined;
+      // The calls on tables, work and methods are for other kinds of group.
+      if (!code.startsWith("invalid_") || /has keys, not tables|such as the group BOOK|as BINDING\/name/.test(message))
+        return undefined;
       if (logs().join() !== before.join()) throw new Error("The refused call has written.", { cause: error });
       return message;
     }
@@ -98,12 +99,17 @@ const harmless: readonly (readonly [names: string, values: readonly unknown[]])[
   // A flag without a value is false.
   ["ifAbsent ifPresent previous keepLease reverse keysOnly values sliding initial", [undefined, null, ""]],
   ["disconnect status deleted recreate partitioned fresh force former if_absent if_behind dry_run", [undefined]],
-  ["exact allow_empty accept_loss revive_tokens compare onward failing", [undefined]],
+  [
+    "exact allow_empty accept_loss revive_tokens compare onward failing failing_work closed create details all pending",
+    [undefined],
+  ],
   // A read begins at its first page, or in the present. The root of a tree has the empty prefix.
   ["start end cursor after delimiter from events revision limit pageSize maxEntries", [undefined, null, ""]],
   ["prefix", [""]],
   // A filter can look for the empty text, in a column with the empty name.
   ["column value", [""]],
+  // These only narrow a list.
+  ["binding target", [undefined]],
   ["operator value_bytes", [undefined]],
   // The default is the careful choice, or the usual one.
   ["existing effects epoch cost overlap format part source_revision lease_ttl time name", [undefined, null]],

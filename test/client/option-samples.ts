@@ -268,5 +268,10 @@ export function optionsWith({ name, required }: Door, option: string, value: unk
   const isOtherSpan = name === "raft.watch" && ["key", "prefix", "all"].includes(option);
   const needsExact = name === "admin.restore" && ["exact", "allow_empty"].includes(option);
   const rollBack = { into: "default", revision: 2, exact: true };
-  return { ...(!isOtherSpan && required), ...(needsExact && rollBack), [option]: value };
+  return {
+    ...(!isOtherSpan && required),
+    ...(needsExact && rollBack),
+    ...(option === "closed" && { recreate: true }),
+    [option]: value,
+  };
 }

@@ -93,6 +93,7 @@ function checked<Options extends object>(options: Options, types: Readonly<Recor
   for (const [name, value] of Object.entries(options)) {
     if (!Object.hasOwn(types, name)) throw invalid(`Unknown option \`${name}\`. Use ${Object.keys(types).join(", ")}.`);
     if (value !== undefined && typeof value !== types[name]) throw invalid(`\`${name}\` must be a ${types[name]}.`);
+    if (value === "" && name !== "after") throw invalid(`\`${name}\` must not be empty.`);
   }
   return options;
 }

@@ -116,6 +116,7 @@ async function listGroups({ target, parameters }: GroupRequest): Promise<Respons
   requireOverview(target);
   const after = parameters.text("after");
   if (after !== undefined && !/^[^/]{1,256}\/[\w.-]{1,64}$/.test(after)) refuseParameter("after", cursorRule);
+  if (parameters.text("binding") === "") refuseParameter("binding", "must not be empty");
   const page = { after, limit: pageLimit(parameters, maxPageGroups), binding: parameters.text("binding") };
   const only = { onlyFaults: parameters.flag("failing"), onlyWork: parameters.flag("failing_work") };
   return jsonResponse(200, await listRegistered(target.env, { ...page, ...only }), undefined);
