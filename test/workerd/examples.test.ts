@@ -59,6 +59,8 @@ test("the chat shows who is there and what they say", async () => {
 
 test("the counter counts for all players", async () => {
   const [one, other] = [await open("/api/counter"), await open("/api/counter")];
+  // A player whose state comes after the click finds the count there, and gets no message.
+  expect(await next(other, "state")).toBe(0);
   one.send(JSON.stringify({ id: 1, message: 1 }));
   expect(await next(other, "message")).toBe(1);
 });
