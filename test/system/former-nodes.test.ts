@@ -190,7 +190,7 @@ test("a former majority that has removed the survivor stops, although no client 
   expect(await countRequests(10 * hourMs)).toBe(0);
 });
 
-test("former members that never return cost an idle group a call an hour, and after a month nothing", async () => {
+test("former members that never return cost an idle group a call an hour, and after a month one wake a day", async () => {
   expect(await ask(0, "PUT", "/kv/old")).toBe(201);
   await system.pass(500);
   setDown(true, "n1", "n2");
@@ -203,11 +203,13 @@ test("former members that never return cost an idle group a call an hour, and af
   await system.pass(24 * hourMs);
   calls = 0;
   await system.pass(10 * hourMs);
-  expect(calls).toBe(10);
+  // Ten notices of the recovery, and the daily attempt to erase the data that the node may still have.
+  expect(calls).toBe(11);
   await system.pass(30 * 24 * hourMs);
   calls = 0;
-  await system.pass(10 * hourMs);
-  expect(calls).toBe(0);
+  await system.pass(10 * 24 * hourMs);
+  // The group wakes every 22 hours, and calls the node three times.
+  expect(calls).toBe(33);
 });
 
 /** Moves the group to n4, n5 and n6. n1 misses that, and the last write. */

@@ -7,6 +7,7 @@
  */
 
 import type { Configuration } from "../../raft/configuration.ts";
+import { voteResult } from "../../raft/quorum.ts";
 import type { Env } from "../../support/settings/env.ts";
 import { exceptionText } from "../base/refusals.ts";
 import type { Timers } from "../base/timers.ts";
@@ -14,7 +15,7 @@ import { earliestOf, expirySlackMs, type ExpiryWindow } from "../contract/remain
 import type { GroupMembership } from "../membership/group-membership.ts";
 import { askStatus } from "../membership/member-record.ts";
 import type { NodeEvents } from "../metrics/node-metrics.ts";
-import { fullAt } from "../protocol/calls.ts";
+import { fullAt, type NodeStatus } from "../protocol/calls.ts";
 import type { SqlNodeStorage } from "../storage/sql-storage.ts";
 import type { StoreSize } from "../capacity/store-size.ts";
 import type { Driver } from "../turn/driver.ts";
@@ -153,7 +154,7 @@ export class Expiry {
   private async runRound(): Promise<void> {
     const { host, record } = this;
     const { driver, membership } = host;
-    const isInTouch = (await this.catchUp()) !== null;
+    const isInTouch = (await this.mayWake()) && (await this.catchUp()) !== null;
     const beganMs = this.timeMs();
     if (isInTouch) await this.deleteRemains();
     const { appliedIndex: index } = driver.raft.log;
@@ -186,6 +187,21 @@ export class Expiry {
       this.isRunning = false;
       this.known = null;
     });
+  }
+
+  /** A node that wakes without a majority would hold elections until one returns. A status wakes no group. */
+  private async mayWake(): Promise<boolean> {
+    const { driver, membership } = this.host;
+    const { quiescent, configuration, id: own } = driver.raft;
+    if (!quiescent || membership.status !== "member") return true;
+    const peers = [...configuration.voters, ...configuration.outgoing].filter((id) => id !== own);
+    const statuses = await Promise.all(peers.map((id) => this.statusOf(id)));
+    const isMember = (id: string): boolean => id === own || statuses[peers.indexOf(id)]?.standing === "member";
+    return voteResult(configuration, isMember) === "won";
+  }
+
+  private statusOf(id: string): Promise<NodeStatus | null> {
+    return askStatus(this.env, this.host.membership.identity.group, id).catch(() => null);
   }
 
   /** Wakes the group, and waits for all that it has committed. Returns the applied index, or null without a majority. */
@@ -244,9 +260,7 @@ export class Expiry {
   private async isUnanimous(): Promise<boolean> {
     const { identity, members } = this.host.membership;
     const peers = members.filter(({ id }) => id !== identity.node);
-    const statuses = await Promise.all(
-      peers.map(({ id }) => askStatus(this.env, identity.group, id).catch(() => null)),
-    );
+    const statuses = await Promise.all(peers.map(({ id }) => this.statusOf(id)));
     return this.host.driver.isActive && statuses.every((status) => status?.expiresRemains === true);
   }
 
