@@ -21,7 +21,7 @@ export function ifOwnJurisdiction<Value>(
   const remedy =
     own === undefined ? `Set RAFT_JURISDICTION = "${jurisdiction}".` : "Use a Worker for each jurisdiction.";
   throw new TypeError(
-    `All replicated objects of this Worker have the jurisdiction ${own ?? "none"}, not ${jurisdiction}. ${remedy}`,
+    `In durable-raft, all replicated objects of this Worker have the jurisdiction ${own ?? "none"}, not ${jurisdiction}. ${remedy}`,
   );
 }
 

@@ -24,8 +24,8 @@ const cases = [
 function isScan([text, { plan, mostRead }]: [string, Statement]): boolean {
   // Such a statement uses each row that it passes, and stops at its limit. The nodes compare their data in such pages.
   const isPage = /\bLIMIT\b/.test(text) && !/\bWHERE (?!1 )/.test(text) && !plan.join().includes("TEMP B-TREE");
-  // The schema does not grow with the calls, and the other sources are a statement's own values.
-  const ofTable = /^SCAN (?!sqlite_schema|\(subquery|CONSTANT ROW|\S+ (?:VIRTUAL TABLE|VALUES CLAUSE))/;
+  // The schema and the record of members do not grow with the calls, and the other sources are a statement's own values.
+  const ofTable = /^SCAN (?!sqlite_schema|raft_member|\(subquery|CONSTANT ROW|\S+ (?:VIRTUAL TABLE|VALUES CLAUSE))/;
   return mostRead > fewRows && !isPage && plan.some((step) => ofTable.test(step));
 }
 
