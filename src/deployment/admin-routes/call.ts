@@ -47,13 +47,13 @@ const ofStub = ["$admin", "connect", "constructor", "fetch", "then"];
 async function answer(routeCall: RouteCall): Promise<Response> {
   const group = await anyGroupRequest(routeCall, addressBoundGroup);
   const { request, parameters, name } = group;
-  if (group.kind === "store") {
-    requireOperator(group.target.access);
-    throw new ApiError("invalid_group", "A call needs an object or a state machine, such as the group BOOK/acme.");
-  }
+  if (group.kind === "store") requireOperator(group.target.access);
   const [key, mayCreate] = [idempotencyKeyOf(request.headers), parameters.firmFlag("create")];
   const body = await readJsonBody(request, "Pass less data.");
   const all = new Fields(body, "", [...new Set(formNames.flatMap((one) => [one, ...forms[one]]))]);
+  if (group.kind === "store") {
+    throw new ApiError("invalid_group", "A call needs an object or a state machine, such as the group BOOK/acme.");
+  }
   const form = formNames.find((one) => all.has(one)) ?? all.refuseAll("must have method, command or query");
   const fields = new Fields(body, "", [form, ...forms[form]]);
   const kind = await kindOf(group, mayCreate);

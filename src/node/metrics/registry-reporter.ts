@@ -23,6 +23,8 @@ import { heardVoters, warningOf } from "./leader-warnings.ts";
 
 /** While no group of the class has a fault, a busy leader repeats its report only after this time. */
 const renewalMs = 600_000;
+/** A new leader needs all its calls to bring its peers up to date, and the registry may hang together with the former one. */
+const settledAfterMs = 10_000;
 
 /** Returns whether any group of the class has a fault, or undefined if the registry does not respond. */
 type Send = (report: RegistryReport) => Promise<unknown>;
@@ -89,7 +91,8 @@ export class RegistryReporter {
     const { failingWork: work } = machine;
     const warning = isStillDown ? "node_down" : (warningOf(node, this.wokeMs) ?? (work && "work_failing"));
     const hasNews = warning !== undefined || !isWell(this.reported) || node.events.causes.hasWon(raft.term);
-    if (!hasServed && (!hasNews || heard === "minority")) return null;
+    const hasSettled = raft.quiescent || node.nowMs() - this.wokeMs >= settledAfterMs;
+    if (!hasServed && (!hasNews || !hasSettled || heard === "minority")) return null;
     // A class drops its instance after some calls, which is no news.
     const step = Math.max(reached, this.reported?.state === "served" ? this.reported.step : 0);
     const { group } = node.stored.identity;

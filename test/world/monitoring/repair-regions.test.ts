@@ -59,6 +59,9 @@ test.each(seeds({ share: 1, all: 3 }))(
       await outage(project, "weur");
       expect(await displaced(project)).toEqual(["r2-wnam"]);
       await project.sleep(3 * day);
+      expect(await project.members()).toEqual(founders);
+      // The group wakes once more, when its log expires.
+      await project.sleep(33 * day);
       const { requests } = project.bill();
       await project.sleep(60 * day);
       expect(project.bill().requests).toBe(requests);
@@ -161,7 +164,7 @@ test("the region that an operator gives a seat is its home, and an emptied found
     await outage(project, "oc");
     await project.sleep(3 * day);
     expect(await project.members()).toEqual(["n2", "n3", "own"]);
-    expect(project.holders()).toEqual(["n2", "n3", "own", "r2-wnam"]);
+    expect(project.holders()).toEqual(["n2", "n3", "own"]);
     const status = await askStatus(project.envOf("@weur.test"), "default", "n1");
     expect(status).toMatchObject({
       standing: "fenced",
@@ -219,7 +222,15 @@ async function withReleases(
     construct: (_, inputs) => Reflect.construct(Deployed, inputs) as object,
   });
   await inProject(
-    { nodeClass, vars: { RAFT_FORMAT: "0.3", RAFT_PROFILE: "world", RAFT_TIMINGS: { world: profiles.world } } },
+    {
+      nodeClass,
+      vars: {
+        RAFT_FORMAT: "0.3",
+        RAFT_HISTORY: { keepRevisions: 100_000 },
+        RAFT_PROFILE: "world",
+        RAFT_TIMINGS: { world: profiles.world },
+      },
+    },
     (project) => {
       project.placement = null;
       return scene(project, async (to) => {

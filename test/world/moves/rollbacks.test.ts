@@ -159,7 +159,8 @@ test.each([
       expect(await site.trigger()).toBeNull();
       expect(await statusOf(site)).toContain("has not finished");
     }
-    await expect(site.raftctl(restore + flags)).rejects.toThrow(/--revision 2`.*--revision 6`/);
+    // The expiry of the history has raised the revision by one.
+    await expect(site.raftctl(restore + flags)).rejects.toThrow(/--revision 2`.*--revision 7`/);
     expect((await contentOf(raft, "acme/")).size).toBe(5);
     await site.raftctl(`${restore}${flags} --revision 2`);
     expect((await contentOf(raft, "acme/")).size).toBe(12);
