@@ -200,11 +200,10 @@ export class Rooms extends World {
 
   /** Returns the output, followed by the exit code. */
   async raftctl(line: string): Promise<string> {
-    using _ = vi
-      .spyOn(globalThis, "fetch")
-      .mockImplementation((url, init) =>
-        this.request(async () => await this.app.fetch(new Request(url, init), this.env)),
-      );
+    // A spy would put a scene's own `fetch` back at each later `restoreAllMocks`, also in other files.
+    const { fetch: outer } = globalThis;
+    using _ = { [Symbol.dispose]: () => void (globalThis.fetch = outer) };
+    globalThis.fetch = (url, init) => this.request(async () => await this.app.fetch(new Request(url, init), this.env));
     using write = vi.spyOn(Output.prototype, "write").mockResolvedValue();
     using note = vi.spyOn(Output.prototype, "note").mockReturnValue();
     const words = `${line} --url http://localhost`.split(" ");
