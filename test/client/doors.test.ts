@@ -49,8 +49,8 @@ class Store {
       const { name, code, message } = error as client.RaftError;
       if (name !== "RaftError") throw error;
       // The calls on tables, work and methods are for other kinds of group.
-      if (!code.startsWith("invalid_") || /has keys, not tables|such as the group BOOK|as BINDING\/name/.test(message))
-        return undefined;
+      const isOfKind = /has keys, not tables|such as the group BOOK|as BINDING\/name/.test(message);
+      if (!code.startsWith("invalid_") || isOfKind) return undefined;
       if (logs().join() !== before.join()) throw new Error("The refused call has written.", { cause: error });
       return message;
     }
