@@ -33,7 +33,8 @@ function pass(
       (response) => response?.status,
       (error: unknown) => error,
     );
-    return [outcome, Math.round((world.nowMs - startMs) / 1000)];
+    // The search for another node has pauses of random length, and ends between 10.4 and 10.7 s.
+    return [outcome, Math.floor((world.nowMs - startMs) / 1000)];
   });
 }
 
