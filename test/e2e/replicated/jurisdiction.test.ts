@@ -151,6 +151,8 @@ test("a group that was created without the setting is refused until it is brough
 });
 
 test("each kind of call stays inside, and no name leaves", async () => {
+  // The earlier tests have left groups outside, whose alarms would wake them there.
+  await cluster.reset();
   await cluster.restart({ vars: { RAFT_JURISDICTION: "eu" } });
   for (const binding of ["OWN", "WRAPPED"]) {
     const calls = [
@@ -175,10 +177,8 @@ test("each kind of call stays inside, and no name leaves", async () => {
   expect(await ask("call", "MOVED", "inside", "add", 0)).toMatch(/movingFrom\(oldBinding.jurisdiction\("eu"\)\)/);
   expect(await ask("movingInside", "inside")).toBe(100);
   const response = await cluster.fetch("/raft/v1/deployment/health");
-  const { findings } = await response.json<{ findings: { code: string; group: string | null }[] }>();
-  // The previous test has left this object refused.
-  expect(findings.filter(({ code, group }) => !/backup|region/.test(code) && group !== "MOVED/ada")).toEqual([]);
-  // Only the groups from before the setting may still wake there.
+  const { findings } = await response.json<{ findings: { code: string }[] }>();
+  expect(findings.filter(({ code }) => !/backup|region/.test(code))).toEqual([]);
   const seen = (await ask("seen")) as [place: string, name: string | null][];
   const outside = seen.flatMap(([place, name]) => (place === "outside" && name !== null ? name : []));
   expect([seen.length > 50, outside.filter((name) => /^(?:in|many|reminded)|0{55}/.test(name))]).toEqual([true, []]);
