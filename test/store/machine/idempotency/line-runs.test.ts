@@ -3,7 +3,7 @@
 import { expect, test } from "vitest";
 import { idempotencyWindowMs, repetitionWindowMs } from "../../../../src/store/model/limits.ts";
 import { type Command, type CommandResult, fingerprintBytes } from "../../../../src/store/model/model.ts";
-import { expiryRules, lineRunRules, liveRules } from "../../../../src/store/model/rules.ts";
+import { lineRunRules, liveRules, newestRules } from "../../../../src/store/model/rules.ts";
 import { Random } from "../../../sim/random.ts";
 import { seeds } from "../../../support/extent.ts";
 import { TestStore } from "../harness.ts";
@@ -51,7 +51,7 @@ test("a node writes the rules of shared rows", () => {
   expect(new TestStore().machine).toMatchObject({
     rules: lineRunRules,
     minRules: lineRunRules,
-    knownRules: expiryRules,
+    knownRules: newestRules,
   });
 });
 
