@@ -216,8 +216,8 @@ export class KeyValueMachine implements HostedMachine {
   }
 
   apply(commands: readonly CommittedCommand[], finishLater?: FinishLater): Uint8Array[] {
-    const { meta } = this.parts;
-    const before = { ...meta };
+    const { meta, leaseOwners } = this.parts;
+    const [before, versionBefore] = [{ ...meta }, leaseOwners.version];
     this.surePuts.clear();
     this.parts.usages.read();
     const decoded = commands.map(({ command, rules }) => allowedBy(rules, this.decode(command)));
@@ -245,7 +245,8 @@ export class KeyValueMachine implements HostedMachine {
     this.parts.rows.write();
     this.deduplicator.write();
     this.parts.usages.write();
-    if (!equalMeta(before, meta)) writeMeta(this.sql, meta);
+    const versionChange = leaseOwners.version - versionBefore;
+    if (versionChange !== 0 || !equalMeta(before, meta)) writeMeta(this.sql, meta, versionChange);
     return results;
   }
 

@@ -229,7 +229,7 @@ const emptyStore: Meta = {
 const selectMeta = `SELECT ${fields.map((field) => `${columns[field]} AS ${field}`).join(", ")} FROM kv_meta`;
 const insertMeta = `INSERT INTO kv_meta (id, schema_version, ${Object.values(columns).join(", ")})
   VALUES (1, ${schemaVersion}, ${fields.map(() => "?").join(", ")})`;
-const updateMeta = `UPDATE kv_meta SET ${Object.values(columns)
+const updateMeta = `UPDATE kv_meta SET schema_version = schema_version + ?, ${Object.values(columns)
   .map((column) => `${column} = ?`)
   .join(", ")}`;
 
@@ -250,8 +250,8 @@ export function openStore(sql: Sql): Meta {
   return { ...emptyStore };
 }
 
-export function writeMeta(sql: Sql, meta: Meta): void {
-  sql.exec(updateMeta, ...fields.map((field) => meta[field]));
+export function writeMeta(sql: Sql, meta: Meta, versionChange = 0): void {
+  sql.exec(updateMeta, versionChange, ...fields.map((field) => meta[field]));
 }
 
 /** More than a group can hand out in a millisecond. The numbers stay below 2^53 until the year 2110. */

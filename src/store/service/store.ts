@@ -170,7 +170,7 @@ export class StoreClient {
   }
 
   /**
-   * Also returns whether a comparison was true just before the revocation. Both are lines of one call, so they take one round
+   * Also returns whether a comparison was true just before the revocation. Both go in one call, so they take one round
    * trip, keep their order, and have the same results in a retry.
    */
   async checkAndRevoke(
@@ -186,7 +186,8 @@ export class StoreClient {
     if (this.target.access !== undefined) permitReads(this.target.access, check);
     const lines = [
       await encodeWrite(check, await keyOfRead(once), { isLine: true }),
-      encodeCommand({ body: { ...body, ...(spared && { spared }) }, idempotency, isLine: true }),
+      // No line follows, so this is an ordinary command, whose key shares a row with the client's other keys.
+      encodeCommand({ body: { ...body, ...(spared && { spared }) }, idempotency }),
     ];
     const { answers } = await this.cluster.proposeLines(this.target, lines, await nameOfWrite(once));
     const [checked = notUnderstood(), revoked = notUnderstood()] = answers;

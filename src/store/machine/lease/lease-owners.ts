@@ -15,6 +15,11 @@ export class LeaseOwners {
     this.hasRows = this.findsRows();
   }
 
+  /** This table's part of the schema version. Each lock changes it twice, so it is written with the counters. */
+  get version(): number {
+    return this.hasRows ? ownersVersion : 0;
+  }
+
   of(id: LeaseId): string {
     const statement = "SELECT owner FROM kv_lease_owners WHERE lease = ?";
     return this.sql.exec<{ owner: string }>(statement, id).toArray()[0]?.owner ?? noAuthor;
@@ -36,19 +41,13 @@ export class LeaseOwners {
 
   add(id: LeaseId, owner: string, revision: number): void {
     this.sql.exec("INSERT INTO kv_lease_owners (lease, owner, revision) VALUES (?, ?, ?)", id, owner, revision);
-    this.setHasRows(true);
+    this.hasRows = true;
   }
 
   remove(id: LeaseId): void {
     if (!this.hasRows) return;
     this.sql.exec("DELETE FROM kv_lease_owners WHERE lease = ?", id);
-    this.setHasRows(this.findsRows());
-  }
-
-  private setHasRows(hasRows: boolean): void {
-    if (hasRows === this.hasRows) return;
-    this.hasRows = hasRows;
-    this.sql.exec("UPDATE kv_meta SET schema_version = schema_version + ?", hasRows ? ownersVersion : -ownersVersion);
+    this.hasRows = this.findsRows();
   }
 
   private findsRows(): boolean {
