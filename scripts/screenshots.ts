@@ -82,7 +82,7 @@ async function takeObject(): Promise<void> {
       await sleep(1000);
     }
     await visitRoom(rooms, "lobby", "Goodbye");
-    await take("console-object", "/objects?class=ROOM&name=lobby", "light", () => sleep(1500), address);
+    await take("console-object", "/backups?group=ROOM/lobby", "light", () => sleep(1500), address);
   } finally {
     await rooms.stop();
   }

@@ -18,8 +18,9 @@ import { plansClass } from "../../group/backups/backup-plan.ts";
 import { ApiError, ignoring, returning } from "../../group/base/errors.ts";
 import { halfRestored, healthOf } from "../health/findings.ts";
 import { groupStateOf } from "../health/group-state.ts";
+import { reportAfterMigration } from "../health/survey-steps.ts";
 import { findUnheardPeers } from "../health/unheard-peers.ts";
-import { maxStatusMs, reportGroup } from "../../group/administration/node-status.ts";
+import { maxStatusMs } from "../../group/administration/node-status.ts";
 import type { ObjectClass } from "../lookup/classes.ts";
 import { leftBehind } from "../health/predecessors.ts";
 import { maxPrefixLength, type ObjectBackup } from "../../node/registry/entries.ts";
@@ -149,7 +150,9 @@ async function list(call: RouteCall): Promise<Response> {
 async function show(call: RouteCall): Promise<Response> {
   const { found, target, object } = await objectOf(call, admit(call));
   const isAbsent = object.state === "absent";
-  const report = isAbsent ? undefined : await reportGroup(clientOf(target), target).catch(ignoring("group_deleted"));
+  const report = isAbsent
+    ? undefined
+    : await reportAfterMigration(clientOf(target), target).catch(ignoring("group_deleted"));
   const [read, failures, contacts] = await Promise.all([
     report?.newest && object.kind.status(within(target, 2 * maxStatusMs), "stale").catch(returning()),
     found.registry.failures(1, object.group),

@@ -19,6 +19,7 @@ import { internalPath } from "../../node/protocol/calls.ts";
 import type { RequestCount, Troubles } from "../../node/protocol/monitor.ts";
 import { versionOf } from "../../node/protocol/version.ts";
 import { formatCount, plural } from "../../support/format.ts";
+import { Deadline } from "../../support/time/time.ts";
 import { memoryOf } from "../../store/http/body/request-memory.ts";
 import { deploymentMetrics } from "../health/metrics.ts";
 import { expositionHeaders } from "../health/exposition.ts";
@@ -31,7 +32,7 @@ import { resource } from "../../store/http/routes/resource.ts";
 export const deploymentRoutes = [
   resource("/v1/deployment/health", { GET: { query: ["fresh"], handle: describeHealth } }),
   resource("/v1/deployment/groups", {
-    GET: { query: ["after", "limit", "binding", "failing", "failing_work"], handle: listGroups },
+    GET: { query: ["after", "limit", "binding", "failing", "failing_work", "fresh", "names"], handle: listGroups },
   }),
   resource("/v1/deployment/metrics", { GET: scrapeAll }),
 ];
@@ -111,7 +112,7 @@ function sum(counts: readonly number[]): number {
   return counts.reduce((total, count) => total + count, 0);
 }
 
-/** Lists the objects and state machines. It calls only their registries. */
+/** Lists the objects and state machines. Without `fresh` and `names`, it calls only their registries. */
 async function listGroups({ target, parameters }: GroupRequest): Promise<Response> {
   requireOverview(target);
   const after = parameters.text("after");
@@ -119,7 +120,9 @@ async function listGroups({ target, parameters }: GroupRequest): Promise<Respons
   if (parameters.text("binding") === "") refuseParameter("binding", "must not be empty");
   const page = { after, limit: pageLimit(parameters, maxPageGroups), binding: parameters.text("binding") };
   const only = { onlyFaults: parameters.flag("failing"), onlyWork: parameters.flag("failing_work") };
-  return jsonResponse(200, await listRegistered(target.env, { ...page, ...only }), undefined);
+  const asking = { isFresh: parameters.flag("fresh"), withNames: parameters.flag("names") };
+  const deadline = new Deadline(askingShare * target.timeoutMs);
+  return jsonResponse(200, await listRegistered(target.env, { ...page, ...only, ...asking }, deadline), undefined);
 }
 
 function groupJson({ group, health, quiescent, leader, ageMs, nodes, backup, cost }: SurveyedGroup): object {

@@ -44,6 +44,7 @@ export interface LeaderChange {
 
 export interface GroupState {
   readonly quiescent: boolean;
+  readonly last_request_ms?: number;
   readonly leader: string | null;
   readonly term: number | null;
   readonly leader_change?: LeaderChange;
@@ -54,9 +55,11 @@ export interface GroupState {
 }
 
 export function groupStateOf({ nodes, statuses, newest, commitIndex }: GroupReport): GroupState {
+  const lastRequestMs = Math.min(...statuses.map((status) => status.lastRequestMs ?? Infinity));
   return {
     // An idle group needs no leader, and elects one for the next request.
     quiescent: statuses.length > 0 && statuses.every(({ quiescent }) => quiescent),
+    ...(lastRequestMs !== Infinity && { last_request_ms: lastRequestMs }),
     leader: newest?.status.leader ?? null,
     term: newest?.status.term ?? null,
     ...leaderChangeOf(statuses, newest?.status.term),

@@ -37,6 +37,7 @@ import {
 } from "./findings.ts";
 import { unstartedFindings } from "./empty-start.ts";
 import { workFindings, workJson } from "./failing-work.ts";
+import { findNames } from "./object-names.ts";
 import { groupStateOf, isHalfRestored } from "./group-state.ts";
 import { askGroups, type NodeSummary, reportAfterStart, summaryOf, type SurveyedGroup } from "./survey-steps.ts";
 import { findUnheardPeers } from "./unheard-peers.ts";
@@ -238,6 +239,7 @@ function unnamedFaults(
 
 export interface ListedGroup {
   readonly group: string;
+  readonly name: string | null;
   readonly level: HealthLevel;
   readonly available: boolean;
   /** The code of its first finding. */
@@ -252,15 +254,19 @@ interface Choice {
   readonly binding?: string | undefined;
   readonly onlyFaults: boolean;
   readonly onlyWork: boolean;
+  readonly isFresh: boolean;
+  readonly withNames: boolean;
 }
 
 /**
- * Returns a page of the groups of all registries, and calls no group. `missing` has the bindings that it may lack.
+ * Returns a page of the groups of all registries. `missing` has the bindings that it may lack.
  *
+ * @param deadline ends the calls to groups, which only `isFresh` and `withNames` make
  */
 export async function listRegistered(
   env: Env,
-  { after = "", limit, binding: chosen, onlyFaults, onlyWork }: Choice,
+  { after = "", limit, binding: chosen, onlyFaults, onlyWork, isFresh, withNames }: Choice,
+  deadline: Deadline,
 ): Promise<{
   readonly groups: readonly ListedGroup[];
   readonly next: string | null;
@@ -272,16 +278,25 @@ export async function listRegistered(
   const missing = [...unsure];
   for (const binding of known) {
     if (binding.name < lastBinding || rows.length > limit) continue;
+    if (isFresh) await surveyClass(binding, deadline, maxAsked.fresh);
     const page = { after: binding.name === lastBinding ? lastGroup : "", limit: limit + 1 - rows.length };
     const call = { kind: "groups", ...page, onlyFaults: onlyFaults || onlyWork, onlyWork } as const;
     const found = await askMonitor<readonly RegisteredGroup[]>(binding.env, call);
-    if (found === undefined) missing.push(binding.name);
-    else rows.push(...found.map((one) => ({ binding, one })));
+    const named = found && withNames ? await findNames(binding, found, deadline) : found;
+    if (named === undefined) missing.push(binding.name);
+    else rows.push(...named.map((one) => ({ binding, one })));
   }
   const groups = rows.slice(0, limit).map(({ binding, one }): ListedGroup => {
     const { group, health } = surveyed(binding, one);
     const { level, available, findings } = health;
-    return { group, level, available, code: findings[0]?.code ?? null, work: workJson(one.fault?.work) };
+    return {
+      group,
+      name: one.name ?? null,
+      level,
+      available,
+      code: findings[0]?.code ?? null,
+      work: workJson(one.fault?.work),
+    };
   });
   const last = rows.length > limit ? rows[limit - 1] : undefined;
   return { groups, next: last === undefined ? null : `${last.binding.name}/${last.one.group}`, missing };

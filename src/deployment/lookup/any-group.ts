@@ -20,12 +20,12 @@ import { Parameters } from "../../store/http/parameters.ts";
 import { type Handlers, type Resource, resourceWith } from "../../store/http/routes/resource.ts";
 import { type Access, requireWholeDeployment } from "../../store/service/access/access.ts";
 import { permitWhole } from "../../store/service/access/guard.ts";
-import { groupTarget, type Target } from "../../group/base/target.ts";
+import { defaultGroup, groupTarget, type Target } from "../../group/base/target.ts";
 import { ApiError, groupDeleted } from "../../group/base/errors.ts";
 import type { ClusterClient } from "../../group/client/cluster-client.ts";
 import { replicatedBindings } from "./bindings.ts";
 import { boundClasses, classBindings, hasObjects } from "./classes.ts";
-import { type Env, hasStore, nodesOf } from "../../support/settings/env.ts";
+import { type Env, hasStore, nodesOf, systemGroup } from "../../support/settings/env.ts";
 import type { GroupKind } from "../../node/protocol/calls.ts";
 import { clientOf, groupEnvironment, hasClient } from "../../group/client/binding-clients.ts";
 import { groupOf, isHashedName } from "../../classes/calls/object-names.ts";
@@ -52,13 +52,24 @@ export async function anyGroupRequest(call: RouteCall, find = findBoundGroup): P
   const { group } = splitPath(c.req.path);
   if (!/%2f/i.test(group)) {
     const request = groupRequest(call);
-    return { ...request, name: request.target.group, kind: "store" };
+    const target = c.req.method === "GET" ? await withoutCreation(request) : request.target;
+    return { ...request, target, name: target.group, kind: "store" };
   }
   const request = c.req.raw;
   const parameters = new Parameters(request, known);
   const options = { timeoutMs: timeoutMsOf(parameters), keepAlive: keepAliveOf(c), writes: writesOf(request) };
   const { target, ...named } = await find(c.env, decodeName(group), callerOf(request), options);
   return { ...named, c, request, parameters, target: { ...target, memory: enterRequest(request, target.timeoutMs) } };
+}
+
+/**
+ * The first call to a group of the store creates it, but an operator who only looks may have mistyped its name. So the
+ * directory must have a group that no node knows. It has one that has lost its storage, or that awaits its restore.
+ */
+async function withoutCreation({ cluster, target }: GroupRequest): Promise<Target> {
+  const { group, mustExist } = target;
+  if (group === defaultGroup || group === systemGroup || mustExist === true) return target;
+  return (await cluster.isUnused(target)) ? { ...target, mustExist: true } : target;
 }
 
 function decodeName(segment: string): string {

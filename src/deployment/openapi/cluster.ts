@@ -106,6 +106,10 @@ export function clusterDescription(): ResourceDescription {
         quiescent: boolean,
         leader: nullable(text),
         term: nullable(whole),
+        "last_request_ms?": described(
+          whole,
+          "The time since its last read or write. Missing once that node has left memory.",
+        ),
         "leader_change?": described(
           objectOf({ leader: text, cause: text, "transfer_cause?": text, age_ms: whole }),
           "Why and when the leader was elected. Missing once that node has restarted or left memory.",
@@ -342,11 +346,15 @@ export function deploymentDescription(): ResourceDescription {
           binding: described(text, "Lists only those of this binding."),
           failing: flag("`true` lists only those with a finding."),
           failing_work: flag("`true` lists only the objects with work that is failing or set aside."),
+          fresh: flag("`true` first asks the nodes of those with a finding, which ends the findings that are cured."),
+          names: flag("`true` asks the objects that are listed by a hash for their names, once for each."),
         },
         answers: ok(
           "A page.",
           objectOf({
-            groups: listOf(objectOf({ group: text, level, available: boolean, code: nullable(text), work })),
+            groups: listOf(
+              objectOf({ group: text, name: nullable(text), level, available: boolean, code: nullable(text), work }),
+            ),
             next: nullable(text),
             missing: described(listOf(text), "The bindings whose groups can't be listed now."),
           }),

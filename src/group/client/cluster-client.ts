@@ -122,7 +122,13 @@ export class ClusterClient {
     return (await this.lookUp(target)).state;
   }
 
-  /** The same, with the kind of the group if a node tells it. @internal */
+  /** Whether a group is known never to have been used. It makes no call for one that has answered before. @internal */
+  async isUnused(target: Target): Promise<boolean> {
+    if (this.nodes.lastPosition(target.group) !== undefined) return false;
+    return (await this.existence(target).catch(() => undefined)) === "unused";
+  }
+
+  /** Like `existence`, with the kind of the group if a node tells it. @internal */
   async lookUp(target: Target): Promise<{ readonly state: Existence; readonly kind: GroupKind | null }> {
     const call = { ...statusCall(target, Math.min(target.timeoutMs, maxDiscoveryMs)), ifExists: true };
     const attempts = await this.nodes.callEach(target.members, call);

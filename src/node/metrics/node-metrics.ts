@@ -118,6 +118,7 @@ export class NodeMetrics {
   /** By their name and labels. */
   private readonly counters = new Map<string, { readonly name: string; readonly labels: Labels; value: number }>();
   /** Each histogram has one count for each of its bounds, and a last count for the values above all bounds. */
+  private requestedMs: number | undefined;
   private readonly histograms = new Map<string, { readonly counts: number[]; sum: number }>();
 
   count(name: keyof typeof counted, labels: Labels = {}, amount = 1): void {
@@ -130,8 +131,14 @@ export class NodeMetrics {
   observe(name: keyof typeof histograms, value: number): void {
     const histogram = this.histograms.getOrInsertComputed(name, () => ({ counts: [], sum: 0 }));
     histogram.sum += value;
+    if (name === "read_seconds" || name === "commit_seconds") this.requestedMs = Date.now();
     const bucket = histograms[name][1].findLastIndex((bound) => bound < value) + 1;
     histogram.counts[bucket] = (histogram.counts[bucket] ?? 0) + 1;
+  }
+
+  /** The time since this instance has served a read or a write. */
+  get lastRequestMs(): number | undefined {
+    return this.requestedMs === undefined ? undefined : Math.max(0, Date.now() - this.requestedMs);
   }
 
   /** The number of values that a histogram has. */

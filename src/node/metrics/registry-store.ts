@@ -40,6 +40,9 @@ export class RegistryStore {
     sql.exec("CREATE TABLE IF NOT EXISTS registry_groups (name TEXT PRIMARY KEY) WITHOUT ROWID");
     sql.exec(`CREATE TABLE IF NOT EXISTS registry_faults (
       name TEXT PRIMARY KEY, fault TEXT NOT NULL, checked_ms INTEGER NOT NULL DEFAULT 0) WITHOUT ROWID`);
+    // A name can be personal data. The cascade also erases it when release 0.10.0 removes the group.
+    sql.exec(`CREATE TABLE IF NOT EXISTS registry_labels (
+      name TEXT PRIMARY KEY REFERENCES registry_groups ON DELETE CASCADE, label TEXT NOT NULL) WITHOUT ROWID`);
   }
 
   /** Undefined for a call that is not one of the registry's. */
@@ -52,6 +55,9 @@ export class RegistryStore {
         return this.describe();
       case "announce":
         this.setFact(announcedPrefix + call.id, 1);
+        return null;
+      case "names":
+        for (const [group, name] of call.names) this.setLabel(group, name);
         return null;
       case "summary":
         for (const result of call.results ?? []) this.checked(result);
@@ -74,8 +80,9 @@ export class RegistryStore {
   private page({ after, limit, onlyFaults, onlyWork }: Extract<RegistryCall, { kind: "groups" }>): RegisteredGroup[] {
     const chosen = onlyWork === true ? "fault -> 'work' IS NOT NULL" : isFault;
     return this.select(
-      `SELECT name, json_remove(fault, '$.seen') AS fault
-        FROM ${onlyFaults ? `registry_faults WHERE ${chosen} AND` : `${allGroups} WHERE`} name > ?2 ORDER BY name LIMIT ?3`,
+      `SELECT name, json_remove(fault, '$.seen') AS fault, label
+        FROM ${onlyFaults ? "registry_faults" : allGroups} LEFT JOIN registry_labels USING (name)
+        WHERE ${onlyFaults ? `${chosen} AND` : ""} name > ?2 ORDER BY name LIMIT ?3`,
       Date.now(),
       after,
       limit,
@@ -159,11 +166,19 @@ export class RegistryStore {
   }
 
   private select(statement: string, ...values: (string | number)[]): RegisteredGroup[] {
-    const rows = this.sql.exec<{ name: string; fault: string | null }>(statement, ...values);
-    // Only `setFault` writes this JSON.
-    return Array.from(rows, ({ name: group, fault }) =>
-      fault === null ? { group } : { group, fault: JSON.parse(fault) as Fault },
-    );
+    const rows = this.sql.exec<{ name: string; fault: string | null; label?: string | null }>(statement, ...values);
+    // Only `setFault` and `setLabel` write this JSON.
+    return Array.from(rows, ({ name: group, fault, label }) => ({
+      group,
+      ...(typeof label === "string" && { name: JSON.parse(label) as string | null }),
+      ...(fault !== null && { fault: JSON.parse(fault) as Fault }),
+    }));
+  }
+
+  /** Ignores a group that has been deleted meanwhile. */
+  private setLabel(group: string, name: string | null): void {
+    const insert = "INSERT OR REPLACE INTO registry_labels SELECT name, ? FROM registry_groups WHERE name = ?";
+    this.sql.exec(insert, JSON.stringify(name), group);
   }
 
   private faultOf(group: string): Fault | undefined {

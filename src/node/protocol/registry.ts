@@ -76,6 +76,8 @@ export interface Fault {
 
 export interface RegisteredGroup {
   readonly group: string;
+  /** The name behind a hash. Null if the object has none, and missing until it was asked. */
+  readonly name?: string | null | undefined;
   readonly fault?: Fault;
 }
 
@@ -111,6 +113,8 @@ export type RegistryCall =
   | { readonly kind: "describe" }
   /** Records that the namespace whose registry has this id is replicated. */
   | { readonly kind: "announce"; readonly id: string }
+  /** Stores the names of objects that are listed by a hash. */
+  | { readonly kind: "names"; readonly names: readonly (readonly [group: string, name: string | null])[] }
   /** Stores the results, and returns a `RegistrySummary`. */
   | {
       readonly kind: "summary";

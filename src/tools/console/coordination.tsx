@@ -271,9 +271,7 @@ function Leases({
           </Button>
         </p>
       )}
-      <p class="muted">
-        Keys expire with their lease. The leases of locks, and of keys with their own TTL, are not shown.
-      </p>
+      <p class="muted">Keys expire with their lease. A key with a TTL of its own needs no lease of this list.</p>
       {revoked !== null && (
         <Revocation
           session={session}

@@ -1,10 +1,10 @@
-/** Notices that a sign-in has expired, and renews it without leaving the view, so that an unsaved edit stays. */
+/** Notices that a sign-in has ended, and renews it without leaving the view, so that an unsaved edit stays. */
 
-import type { VNode } from "preact";
+import type { ComponentChildren, VNode } from "preact";
 import { useRef, useState } from "preact/hooks";
 import { RaftError } from "../../client/index.ts";
 import { type Loaded, useLoaded } from "./loading.ts";
-import { Button, Dialog, Field } from "./parts.tsx";
+import { Button, Dialog, Field, SignInAgain } from "./parts.tsx";
 import { defaultGroup } from "./rights.ts";
 import { type Entrance, isTokenKept, keepToken, Session } from "./session.ts";
 
@@ -23,20 +23,24 @@ export function useEntrance(token: string): Loaded<Entrance> {
       return time === null ? null : Math.min(Math.max(Date.parse(time) - Date.now(), minPauseMs), maxPauseMs);
     },
   );
-  const last = useRef({ token, value: loaded.value });
-  const isSignedOut = token === "" && last.current.token !== "";
-  if (loaded.value !== undefined || isSignedOut) last.current = { token, value: loaded.value };
-  return { ...loaded, value: last.current.value };
+  const last = useRef(loaded.value);
+  last.current = loaded.value ?? last.current;
+  return { ...loaded, value: last.current };
 }
 
 interface Options {
-  /** Empty if a proxy such as Cloudflare Access signs the requests. */
   readonly token: string;
+  readonly entry: Loaded<Entrance>;
   readonly signIn: (token: string) => void;
-  readonly retry: () => void;
+  /** Gets the notice to show if the sign-in has ended. */
+  readonly children: (notice: VNode | null) => ComponentChildren;
 }
 
-export function Expired({ token, signIn, retry }: Options): VNode {
+/** Also lets each refusal on the page offer a new sign-in, because nothing announces that a token is revoked. */
+export function Renewal({ token, entry, signIn, children }: Options): VNode {
+  const retry = entry.reload;
+  // A proxy such as Cloudflare Access signs the requests of a visit without a token.
+  const [hasProxy] = useState(token === "");
   const [typed, setTyped] = useState<string | null>(null);
   const perform = async (): Promise<void> => {
     const next = typed?.trim() ?? "";
@@ -48,26 +52,31 @@ export function Expired({ token, signIn, retry }: Options): VNode {
     if (next === token) retry();
     else signIn(next);
   };
+  const ask = (): void => setTyped("");
+  const notice = entry.error !== undefined && entry.value !== undefined && (
+    <p class="notice bad" role="alert">
+      <b>{token === "" && !hasProxy ? "You have signed out in another tab." : "Your sign-in has expired."}</b> What you
+      see may be out of date.{" "}
+      {hasProxy ? (
+        <>
+          <a href={location.href} target="_blank" rel="noreferrer">
+            Sign in again in a new tab
+          </a>
+          , and then <Button onClick={retry}>Continue here</Button>
+        </>
+      ) : (
+        <Button onClick={ask}>Sign in again…</Button>
+      )}
+    </p>
+  );
   return (
-    <>
-      <p class="notice bad" role="alert">
-        <b>Your sign-in has expired.</b> What you see may be out of date.{" "}
-        {token === "" ? (
-          <>
-            <a href={location.href} target="_blank" rel="noreferrer">
-              Sign in again in a new tab
-            </a>
-            , and then <Button onClick={retry}>Continue here</Button>
-          </>
-        ) : (
-          <Button onClick={() => setTyped("")}>Sign in again…</Button>
-        )}
-      </p>
+    <SignInAgain.Provider value={hasProxy ? null : ask}>
+      {children(notice || null)}
       {typed !== null && (
         <Dialog title="Sign in again" action="Sign in" perform={perform} close={() => setTyped(null)}>
           <Field label="Token" isSecret value={typed} onInput={setTyped} required />
         </Dialog>
       )}
-    </>
+    </SignInAgain.Provider>
   );
 }

@@ -5,44 +5,44 @@ import { useEffect, useState } from "preact/hooks";
 import { RaftError } from "../../client/index.ts";
 import { shownName } from "./data/names.ts";
 import { GroupChoice } from "./group-choice.tsx";
+import type { Tab } from "./group-page.tsx";
 import { Field, Problem } from "./parts.tsx";
-import { linkTo, type Route } from "./route.ts";
-import { defaultGroup, describeRights, mayOpen } from "./rights.ts";
+import { linkTo, linkToGroup, type Route } from "./route.ts";
+import { defaultGroup, describeRights } from "./rights.ts";
 import { keepToken, Session } from "./session.ts";
 
 const iconUrl = new URL("icon.svg", import.meta.url).href;
 
-const views = [
-  ["overview", "Overview"],
-  ["cluster", "Cluster"],
-  ["data", "Data"],
-  ["coordination", "Locks"],
-  ["backups", "Backups"],
+export const deploymentViews: readonly Tab[] = [
   ["groups", "Groups"],
-  ["objects", "Objects"],
   ["tokens", "Tokens"],
-] as const;
-const liveView = ["live", "Live"] as const;
+];
 
 interface FrameOptions {
   readonly session: Session;
   readonly route: Route;
-  /** Whether the cluster runs on this machine and shows its messages. */
-  readonly isLive: boolean;
   readonly hasStore: boolean;
-  readonly hasClasses: boolean;
+  /** The views of the deployment. */
+  readonly views: readonly Tab[];
+  /** The views of the group. Null without a group. */
+  readonly tabs: readonly Tab[] | null;
   readonly signOut: () => void;
   readonly children: ComponentChildren;
 }
 
-export function Frame({ session, route, isLive, hasStore, hasClasses, signOut, children }: FrameOptions): VNode | null {
-  const group = session.group === defaultGroup ? "" : session.group;
-  const { rights } = session;
-  const exists = (view: string): boolean => (view === "objects" ? hasClasses || !hasStore : hasStore);
-  const open = [...views, ...(isLive ? [liveView] : [])].filter(([view]) => exists(view) && mayOpen(rights, view));
+export function Frame({ session, route, hasStore, views, tabs, signOut, children }: FrameOptions): VNode | null {
+  const { rights, group } = session;
   const key = route.parameters.get("key") ?? "";
-  const page = open.find(([view]) => view === route.view)?.[1];
-  const tabTitle = [shownName(key), page, group, "durable-raft"].filter(Boolean).join(" · ");
+  const page = [...views, ...(tabs ?? [])].find(([view]) => view === route.view)?.[1];
+  const tabTitle = [shownName(key), page, group !== defaultGroup && shownName(group), "durable-raft"]
+    .filter(Boolean)
+    .join(" · ");
+  const links = (all: readonly Tab[]): VNode[] =>
+    all.map(([view, title]) => (
+      <a key={view} href={linkToGroup(view, group)} aria-current={route.view === view ? "page" : undefined}>
+        {title}
+      </a>
+    ));
   useEffect(() => {
     document.title = tabTitle;
     return () => void (document.title = "durable-raft");
@@ -53,22 +53,27 @@ export function Frame({ session, route, isLive, hasStore, hasClasses, signOut, c
         Skip to the content
       </a>
       <header>
-        <a class="brand" href={linkTo("overview", { group })}>
-          <img src={iconUrl} alt="" width="24" height="24" />
-          durable-raft
-        </a>
-        <nav aria-label="Views">
-          {open.map(([view, title]) => (
-            <a key={view} href={linkTo(view, { group })} aria-current={route.view === view ? "page" : undefined}>
-              {title}
-            </a>
-          ))}
-        </nav>
-        {route.view !== "objects" && <GroupChoice session={session} view={route.view} />}
-        {session.token !== "" && (
-          <button type="button" class="button" onClick={signOut} title={describeRights(rights)}>
-            Sign out{rights.name !== null && ` ${rights.name}`}
-          </button>
+        <div class="bar">
+          <a class="brand" href={linkTo("overview")}>
+            <img src={iconUrl} alt="" width="24" height="24" />
+            <span>durable-raft</span>
+          </a>
+          {views.length > 0 && <nav aria-label="Deployment">{links(views)}</nav>}
+          {session.token !== "" && (
+            <button type="button" class="button" onClick={signOut} title={describeRights(rights)}>
+              Sign out{rights.name !== null && ` ${rights.name}`}
+            </button>
+          )}
+        </div>
+        {tabs !== null && (
+          <div class="bar tabs">
+            <GroupChoice
+              session={session}
+              hasStore={hasStore}
+              view={tabs.some(([view]) => view === route.view) ? route.view : "overview"}
+            />
+            <nav aria-label="Views">{links(tabs)}</nav>
+          </div>
         )}
       </header>
       <main id="main" tabIndex={-1}>

@@ -2,23 +2,30 @@
 
 import type { VNode } from "preact";
 import { useState } from "preact/hooks";
+import { shownName } from "./data/names.ts";
 import { useLoaded } from "./loading.ts";
 import { Dialog, Field } from "./parts.tsx";
-import { defaultGroup, groupsToOffer, mayOpen } from "./rights.ts";
-import { go, linkTo } from "./route.ts";
+import { groupsToOffer, mayOpen } from "./rights.ts";
+import { go, linkToGroup } from "./route.ts";
 import type { Session } from "./session.ts";
 
 /** The value of the option that asks for a name. No group has it. */
 const other = "";
 
-export function GroupChoice({ session, view }: { readonly session: Session; readonly view: string }): VNode {
+interface Options {
+  readonly session: Session;
+  readonly hasStore: boolean;
+  readonly view: string;
+}
+
+export function GroupChoice({ session, hasStore, view }: Options): VNode {
   const { group, rights } = session;
   const [typed, setTyped] = useState<string | null>(null);
   const listed = useLoaded(
-    async () => (mayOpen(rights, "groups") ? (await session.admin.listGroups({ limit: 1000 })).groups : []),
+    async () => (hasStore && mayOpen(rights, "groups") ? (await session.admin.listGroups({ limit: 1000 })).groups : []),
     session.token,
   );
-  const open = (name: string): void => go(linkTo(view, { group: name === defaultGroup ? "" : name }));
+  const open = (name: string): void => go(linkToGroup(view, name));
   const choose = (list: HTMLSelectElement): void => {
     const name = list.value;
     if (name !== other) return open(name);
@@ -30,9 +37,9 @@ export function GroupChoice({ session, view }: { readonly session: Session; read
       <label>
         <span>Group</span>
         <select value={group} onFocus={listed.reload} onChange={(event) => choose(event.currentTarget)}>
-          {groupsToOffer(rights, group, listed.value ?? []).map((name) => (
+          {(hasStore ? groupsToOffer(rights, group, listed.value ?? []) : [group]).map((name) => (
             <option key={name} value={name}>
-              {name}
+              {shownName(name)}
             </option>
           ))}
           {rights.groups.some((name) => name.endsWith("*")) && <option value={other}>Another one…</option>}

@@ -33,6 +33,10 @@ export function useUnsaved(isUnsaved: boolean): () => boolean {
   return () => !isUnsaved || confirm(discardQuestion);
 }
 
+export function hasQuestions(): boolean {
+  return questions.size > 0;
+}
+
 /** Asks each pending question, and returns whether the user has agreed to all. */
 export function mayLeave(): boolean {
   return [...new Set([...questions].map(({ question }) => question))].every((question) => confirm(question));

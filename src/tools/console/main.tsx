@@ -3,71 +3,98 @@
 import "uplot/dist/uPlot.min.css";
 import "./style.css";
 import { render, type VNode } from "preact";
-import { useMemo, useState } from "preact/hooks";
+import { useLayoutEffect, useMemo, useState } from "preact/hooks";
 import { RaftError } from "../../client/index.ts";
-import { BackupsView } from "./backups.tsx";
-import { ClusterView } from "./cluster/view.tsx";
-import { CoordinationView } from "./coordination.tsx";
-import { DataView } from "./data/view.tsx";
-import { Expired, useEntrance } from "./expiry.tsx";
-import { Frame, SignIn } from "./frame.tsx";
-import { GroupsView } from "./groups.tsx";
+import { Renewal, useEntrance } from "./expiry.tsx";
+import { keepFocus } from "./focus.ts";
+import { deploymentViews, Frame, SignIn } from "./frame.tsx";
+import { GroupPage, tabsOf, useGroup } from "./group-page.tsx";
+import { GroupsView } from "./groups/view.tsx";
+import { hasQuestions, mayLeave } from "./leaving.ts";
 import { hasStage } from "./live/stage.ts";
-import { LiveView } from "./live/view.tsx";
 import { useLoaded } from "./loading.ts";
-import { TablesView } from "./objects/tables.tsx";
-import { ObjectsView } from "./objects/view.tsx";
-import { Overview } from "./overview.tsx";
 import { type Route, useRoute } from "./route.ts";
-import { allRights, coversGroup, describeRights, firstGroup, mayOpen, type Rights } from "./rights.ts";
-import { clearToken, readToken, Session } from "./session.ts";
+import {
+  allRights,
+  coversGroup,
+  defaultGroup,
+  describeRights,
+  firstGroup,
+  isBound,
+  mayOpen,
+  type Rights,
+} from "./rights.ts";
+import { clearToken, onSignOut, readToken, Session } from "./session.ts";
 import { TokensView } from "./tokens.tsx";
 
-function Console(): VNode | null {
-  const asked = useRoute();
+/** A sign-out begins a new visit, which has nothing of what the former one has loaded. */
+function Console(): VNode {
+  const [visits, setVisits] = useState(0);
+  return <Visit key={visits} end={() => setVisits((before) => before + 1)} />;
+}
+
+function Visit({ end }: { readonly end: () => void }): VNode | null {
+  const route = useRoute();
   const [token, setToken] = useState(readToken);
   const entry = useEntrance(token);
   const { rights = allRights, hasStore = true } = entry.value ?? {};
-  const route = hasStore ? asked : { ...asked, view: "objects" };
   const group = route.parameters.get("group") ?? firstGroup(rights);
   const session = useMemo(() => new Session(token, group, rights), [token, group, rights]);
-  const live = useLoaded(() => hasStage(session), token);
-  const mayList = entry.value?.hasStore === true && mayOpen(rights, "objects");
-  const classes = useLoaded(async () => (mayList ? (await session.admin.listClasses()).classes : []), String(mayList));
-  const hasClasses = (classes.value ?? []).length > 0;
+  // After a sign-out in another tab, an unsaved edit stays until the user signs in again.
+  useLayoutEffect(() => onSignOut(() => (hasQuestions() ? setToken("") : end())), []);
   const signOut = (): void => {
+    if (!mayLeave()) return;
     clearToken();
-    setToken("");
+    end();
   };
-  if (entry.value === undefined && entry.error === undefined) return null;
   const { error } = entry;
+  if (entry.value === undefined && error === undefined) return null;
   const isRefused =
     error instanceof RaftError && ["unauthorized", "forbidden", "no_token_configured"].includes(error.code);
   if (isRefused && entry.value === undefined) {
     return <SignIn error={token === "" && error.code === "unauthorized" ? undefined : error} signIn={setToken} />;
   }
+  const hasGroup = hasStore || isBound(group);
+  const shown = hasGroup ? route : { ...route, view: "groups" };
   return (
-    <Frame
-      session={session}
-      route={route}
-      isLive={live.value === true}
-      hasStore={hasStore}
-      hasClasses={hasClasses}
-      signOut={signOut}
-    >
-      {error !== undefined && entry.value !== undefined && (
-        <Expired token={token} signIn={setToken} retry={entry.reload} />
-      )}
-      {mayOpen(rights, route.view) && coversGroup(rights, group) ? (
-        <View key={group} session={session} route={route} isLive={live.value === true} />
-      ) : (
-        <Refusal rights={rights} group={group} />
-      )}
+    <Renewal token={token} entry={entry} signIn={setToken}>
+      {(notice) => <Page route={shown} {...{ session, hasStore, hasGroup, notice, signOut }} />}
+    </Renewal>
+  );
+}
+
+interface PageOptions {
+  readonly session: Session;
+  readonly route: Route;
+  readonly hasStore: boolean;
+  /** False in a Worker without a store, until the user has opened an object. */
+  readonly hasGroup: boolean;
+  readonly notice: VNode | null;
+  readonly signOut: () => void;
+}
+
+function Page({ session, route, hasStore, hasGroup, notice, signOut }: PageOptions): VNode {
+  const { rights, group } = session;
+  const isLive = useLoaded(() => hasStage(session), session.token).value === true;
+  const found = useGroup(session, route.view, hasGroup && coversGroup(rights, group));
+  const views = deploymentViews.filter(([view]) => mayOpen(rights, view) && (hasStore || view === "groups"));
+  const tabs = hasGroup ? tabsOf(found.value, isLive).filter(([view]) => mayOpen(rights, view)) : null;
+  const content = (): VNode => {
+    if (!mayOpen(rights, route.view) || !coversGroup(rights, group)) return <Refusal rights={rights} group={group} />;
+    if (route.view === "groups") return <GroupsView session={session} />;
+    if (route.view === "tokens")
+      return <TokensView session={isBound(group) ? new Session(session.token, defaultGroup, rights) : session} />;
+    return <GroupPage key={group} {...{ session, route, found, isLive }} />;
+  };
+  return (
+    <Frame {...{ session, route, hasStore, views, tabs, signOut }}>
+      {notice}
+      {content()}
     </Frame>
   );
 }
 
-function Refusal({ rights, group }: { readonly rights: Rights; readonly group: string }): VNode | null {
+function Refusal({ rights, group }: { readonly rights: Rights; readonly group: string }): VNode {
   return (
     <section>
       <h1>{coversGroup(rights, group) ? "This page is for admins" : `Your token has no access to ${group}`}</h1>
@@ -76,38 +103,8 @@ function Refusal({ rights, group }: { readonly rights: Rights; readonly group: s
   );
 }
 
-interface ViewOptions {
-  readonly session: Session;
-  readonly route: Route;
-  readonly isLive: boolean;
-}
-
-function View({ session, route, isLive }: ViewOptions): VNode | null {
-  switch (route.view) {
-    case "overview":
-      return <Overview session={session} isLive={isLive} />;
-    case "live":
-      return <LiveView session={session} hasTour={route.parameters.has("tour")} />;
-    case "data":
-      return <DataView session={session} route={route} />;
-    case "coordination":
-      return <CoordinationView session={session} />;
-    case "backups":
-      return <BackupsView session={session} />;
-    case "groups":
-      return <GroupsView session={session} />;
-    case "objects":
-      return route.parameters.has("data") ? (
-        <TablesView session={session} route={route} />
-      ) : (
-        <ObjectsView session={session} route={route} />
-      );
-    case "tokens":
-      return <TokensView session={session} />;
-    default:
-      return <ClusterView session={session} />;
-  }
-}
-
 const root = document.querySelector("#app");
-if (root !== null) render(<Console />, root);
+if (root !== null) {
+  keepFocus(root);
+  render(<Console />, root);
+}

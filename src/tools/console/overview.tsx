@@ -5,26 +5,26 @@
  * the keys only once.
  */
 
-import type { ComponentChildren, VNode } from "preact";
+import type { VNode } from "preact";
 import { useState } from "preact/hooks";
-import { type Cost, type GroupState, RaftError } from "../../client/index.ts";
+import type { Cost, GroupState } from "../../client/index.ts";
 import { Findings } from "./cluster/findings.tsx";
 import { MemberDialog } from "./cluster/members.tsx";
-import { headlineOf, oldHeadingOf, progressOf } from "./cluster/status.ts";
+import { activityOf, oldHeadingOf, progressOf } from "./cluster/status.ts";
 import { pauseAfter, useMemberAction, whyIdle } from "./cluster/watching.ts";
 import { Freshness, useIsOld } from "./freshness.tsx";
-import { formatAge, formatBytes, formatCount, formatTime, plural } from "../../support/format.ts";
+import { formatBytes } from "../../support/format.ts";
 import { allowsForecast, costColumns, costNote, costRows, noForecast, spentColumns } from "../shared/cost-table.ts";
 import { LabLink } from "./lab-link.tsx";
 import { Scene } from "./live/scene.tsx";
 import { type Loaded, useLoaded } from "./loading.ts";
 import { Button, Problem } from "./parts.tsx";
-import { defaultGroup, isAdmin, mayOpen, mayWrite } from "./rights.ts";
-import { linkTo } from "./route.ts";
-import { messageOf } from "./problems.ts";
+import { isAdmin, isBound, mayOpen, mayWrite } from "./rights.ts";
+import { linkToGroup } from "./route.ts";
 import { type Session, storeUrl } from "./session.ts";
 import { snippetsFor } from "./snippets.ts";
 import { Table } from "./table.tsx";
+import { Tiles } from "./tiles.tsx";
 
 const intervalMs = 5000;
 const electionMs = 1500;
@@ -55,7 +55,8 @@ export function Overview({ session, isLive }: { readonly session: Session; reado
   };
   const state = status.value;
   const replace = isAdmin(session.rights) ? (id: string): void => choose({ kind: "replace", id }) : null;
-  const hasTour = isLive && mayOpen(session.rights, "live");
+  const isOfStore = !isBound(session.group);
+  const hasTour = isLive && isOfStore && mayOpen(session.rights, "live");
   return (
     <>
       <div class="heading">
@@ -65,25 +66,17 @@ export function Overview({ session, isLive }: { readonly session: Session; reado
         </div>
       </div>
       <div aria-live="polite">
-        <Findings findings={state?.health.findings} replace={replace} isOld={isOld} />
+        <Findings group={session.group} findings={state?.health.findings} replace={replace} isOld={isOld} />
       </div>
       <Group session={session} status={status} isOld={isOld} hasTour={hasTour} />
-      <div class="tiles" key={refreshes}>
-        <Health session={session} status={status} isOld={isOld} />
-        <KeyCount session={session} />
-        {isAdmin(session.rights) && <LastBackup session={session} />}
-      </div>
-      <Connect session={session} />
+      <Tiles key={refreshes} session={session} status={status} isOld={isOld} />
+      {isOfStore && <Connect session={session} />}
       {state?.cost && <CostTable cost={state.cost} nodes={state.nodes.length} isLive={isLive} />}
       {state !== undefined && action !== null && (
         <MemberDialog session={session} state={state} action={action} done={status.reload} close={close} />
       )}
     </>
   );
-}
-
-function linkOf({ group }: Session, view: string, parameters: Readonly<Record<string, string>> = {}): string {
-  return linkTo(view, { group: group === defaultGroup ? "" : group, ...parameters });
 }
 
 interface GroupOptions {
@@ -108,7 +101,7 @@ function Group({ session, status, isOld, hasTour }: GroupOptions): VNode | null 
           <>
             <p>This cluster runs on your machine, so you can stop its leader and see what clients notice.</p>
             <p>
-              <a class="button main" href={linkOf(session, "live", { tour: "1" })}>
+              <a class="button main" href={linkToGroup("live", session.group, { tour: "1" })}>
                 Take the tour of two minutes
               </a>
             </p>
@@ -120,101 +113,11 @@ function Group({ session, status, isOld, hasTour }: GroupOptions): VNode | null 
   );
 }
 
-function leadershipOf({ leader, quiescent, health }: GroupState): string {
-  if ((leader !== null || quiescent) && !health.available) return "This group is unavailable";
-  if (leader !== null) return `${leader} leads this group`;
-  return quiescent ? "This group is idle" : "This group has no leader";
-}
-
-interface TileOptions {
-  readonly title: string;
-  readonly href: string;
-  /** Undefined while it is loading. */
-  readonly figure: string | undefined;
-  readonly error: unknown;
-  /** When the figure was read, unless it is kept up to date. */
-  readonly readAt?: Date | null;
-  readonly level?: string | undefined;
-  readonly children: ComponentChildren;
-}
-
-function Tile({ title, href, figure, error, readAt = null, level = "", children }: TileOptions): VNode {
-  const hasFailed = error !== undefined;
-  return (
-    <a class="tile" href={href}>
-      <span class="muted">{title}</span>
-      <strong class={hasFailed || level === "" ? "" : `health-${level}`}>
-        {hasFailed ? "Unknown" : (figure ?? "…")}
-      </strong>
-      <small>{hasFailed ? messageOf(error) : children}</small>
-      {!hasFailed && readAt !== null && <small>Read on {formatTime(readAt)}</small>}
-    </a>
-  );
-}
-
-function Health({ session, status, isOld }: Omit<GroupOptions, "hasTour">): VNode {
-  const health = status.value === undefined ? undefined : headlineOf(status.value);
-  return (
-    <Tile
-      title="Health"
-      href={linkOf(session, "cluster")}
-      figure={health?.word}
-      level={isOld ? undefined : health?.tone}
-      readAt={isOld ? status.readAt : null}
-      error={status.error}
-    >
-      {health?.detail}
-    </Tile>
-  );
-}
-
-function KeyCount({ session }: { readonly session: Session }): VNode {
-  // This read wakes the group, so only a failure repeats it.
-  const { value, error, readAt } = useLoaded(
-    () => session.admin.usage(),
-    session.group,
-    (usage) => (usage === undefined ? intervalMs : null),
-  );
-  return (
-    <Tile
-      title="Keys"
-      href={linkOf(session, "data")}
-      figure={value && formatCount(value.keys)}
-      error={error}
-      readAt={readAt}
-    >
-      {value !== undefined &&
-        (value.keys === 0
-          ? "Write the first one with the code below."
-          : `${formatBytes(value.bytes)} of keys and values`)}
-    </Tile>
-  );
-}
-
-function LastBackup({ session }: { readonly session: Session }): VNode {
-  const { value, error, readAt } = useLoaded(() => session.admin.listBackups(), session.group);
-  const tile = { title: "Last backup", href: linkOf(session, "backups") };
-  if (error instanceof RaftError && error.code === "misconfigured") {
-    return (
-      <Tile {...tile} figure="Not set up" error={undefined}>
-        {messageOf(error)}
-      </Tile>
-    );
-  }
-  const last = value?.backups[0];
-  return (
-    <Tile
-      {...tile}
-      figure={value && (last === undefined ? "None yet" : formatAge(last.until, Date.now()))}
-      readAt={readAt}
-      error={error}
-    >
-      {value !== undefined &&
-        (last === undefined
-          ? "Make the first one under Backups."
-          : `${plural(last.until_keys ?? last.keys, "key")}, as of ${formatTime(last.until)}`)}
-    </Tile>
-  );
+function leadershipOf(state: GroupState): string {
+  const { leader, quiescent, health } = state;
+  if (leader === null && !quiescent) return "This group has no leader";
+  if (!health.available) return "This group is unavailable";
+  return leader === null ? activityOf(state) : `${leader} leads this group`;
 }
 
 /** Null if the counts allow a forecast. */

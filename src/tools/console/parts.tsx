@@ -1,10 +1,14 @@
 /** The parts that all views share. */
 
-import type { ComponentChildren, TargetedInputEvent, VNode } from "preact";
-import { useEffect, useId, useRef, useState } from "preact/hooks";
+import { type ComponentChildren, createContext, type TargetedInputEvent, type VNode } from "preact";
+import { useContext, useEffect, useId, useRef, useState } from "preact/hooks";
+import { hasCode } from "../../client/base/errors.ts";
 import { useUnsaved } from "./leaving.ts";
 import { messageOf } from "./problems.ts";
 import { type Runner, useWork, type Work } from "./work.ts";
+
+/** Asks for a new token. Null where a token can't be renewed. */
+export const SignInAgain = createContext<(() => void) | null>(null);
 
 export function Problem({
   error,
@@ -13,10 +17,13 @@ export function Problem({
   readonly error: unknown;
   readonly retry?: (() => void) | undefined;
 }): VNode | null {
+  const signIn = useContext(SignInAgain);
   if (error === undefined || error === null) return null;
   return (
     <p class="notice bad" role="alert">
-      {messageOf(error)} {retry !== undefined && <Button onClick={retry}>Try again</Button>}
+      {messageOf(error)}{" "}
+      {signIn !== null && hasCode(error, "unauthorized") && <Button onClick={signIn}>Sign in again…</Button>}{" "}
+      {retry !== undefined && <Button onClick={retry}>Try again</Button>}
     </p>
   );
 }
@@ -71,6 +78,7 @@ interface ConfirmOptions {
 export function Dialog(options: ConfirmOptions): VNode | null {
   const { title, children, action, kind = "main", perform, toFinish, isUnsaved = false, close } = options;
   const dialog = useRef<HTMLDialogElement>(null);
+  const titleId = useId();
   const work = useWork();
   const { phase, isBusy } = work;
   const mayDiscard = useUnsaved(isUnsaved && !isBusy && phase !== "late");
@@ -109,10 +117,10 @@ export function Dialog(options: ConfirmOptions): VNode | null {
       ref={dialog}
       onCancel={(event) => event.target === dialog.current && escape(event)}
       onClose={reopen}
-      aria-labelledby="dialog-title"
+      aria-labelledby={titleId}
     >
       <form onSubmit={(event) => void submit(event)}>
-        <h2 id="dialog-title">{title}</h2>
+        <h2 id={titleId}>{title}</h2>
         <fieldset class="contents" disabled={isBusy}>
           {children}
         </fieldset>

@@ -14,6 +14,7 @@ const errorWords: Readonly<Record<string, string | ((facts: Facts) => string | u
   group_not_found: "There is no such group. Check its name. To create a group, choose “New group” in Groups.",
   group_deleted: "This group was deleted. To use its name again, choose “New group” in Groups.",
   awaits_restore: "This group has started empty, although it has a backup. Choose “Restore…” in Backups.",
+  unauthorized: "Your sign-in has ended: the token has expired or been revoked.",
   store_full: `The group has no space for this. Delete data, or ${raiseLimit} and raise its storage limit.`,
   compacted: ({ compact_revision: first }) =>
     `The history no longer has this revision. Choose ${typeof first === "number" ? `revision ${first} or ` : ""}a later one, or restore the earlier state in Backups.`,
@@ -37,12 +38,29 @@ const errorWords: Readonly<Record<string, string | ((facts: Facts) => string | u
   member_exists: "A node of this name is a member already. Enter another name.",
 };
 
+/** A refusal of the API begins with the name of the field, which the page's forms label otherwise. */
+const fieldWords: readonly (readonly [start: RegExp, words: (entry: string) => string])[] = [
+  [/^groups\[(\d+)\]/, (at) => `Entry ${Number(at) + 1} of “Groups”`],
+  [/^prefixes\[(\d+)\]/, (at) => `Entry ${Number(at) + 1} of “Keys that begin with”`],
+  [/^groups\b/, () => "“Groups”"],
+  [/^prefixes\b/, () => "“Keys that begin with”"],
+  [/^name\b/, () => "“Name”"],
+  [/^ttl\b/, () => "“Expires after”"],
+  [/^quotas\.\w+/, () => "A limit"],
+  [/^operator must be ~/, () => "Choose “contains”"],
+];
+
+function inFormWords(message: string): string {
+  return fieldWords.reduce((text, [start, words]) => text.replace(start, (_, entry: string) => words(entry)), message);
+}
+
 /** The message of an error, without its code. */
 export function messageOf(error: unknown): string {
   if (!(error instanceof RaftError)) return error instanceof Error ? error.message : String(error);
   const words = errorWords[error.code];
   const text = typeof words === "function" ? words(error.facts) : words;
-  if (text === undefined) return serverMessageOf(error);
+  if (text === undefined)
+    return error.code.startsWith("invalid_") ? inFormWords(serverMessageOf(error)) : serverMessageOf(error);
   return error.ambiguous ? `${text} The action may have taken effect.` : text;
 }
 

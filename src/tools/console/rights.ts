@@ -8,6 +8,9 @@ export const allRights: Rights = { name: null, role: "admin", groups: ["*"], pre
 
 export const defaultGroup = "default";
 
+/** Whether the name is that of an object or a state machine, such as `BOOK/acme`. */
+export const isBound = (group: string): boolean => group.includes("/");
+
 export function coversGroup({ groups }: Rights, group: string): boolean {
   // A browser resolves a name such as `..` to the path of the default group.
   if (!/^\w/.test(group)) return false;
@@ -54,7 +57,7 @@ export function isAdmin({ role, prefixes }: Rights): boolean {
 export function mayOpen(rights: Rights, view: string): boolean {
   if (view === "backups") return isAdmin(rights);
   if (view === "live") return mayWrite(rights) && rights.prefixes.length === 0;
-  return !["groups", "objects", "tokens"].includes(view) || (isAdmin(rights) && rights.groups.includes("*"));
+  return !["groups", "tables", "work", "tokens"].includes(view) || (isAdmin(rights) && rights.groups.includes("*"));
 }
 
 export function describeRights({ role, groups, prefixes }: Rights): string {

@@ -2,6 +2,7 @@
 
 import { useLayoutEffect, useState } from "preact/hooks";
 import { mayLeave } from "./leaving.ts";
+import { defaultGroup } from "./rights.ts";
 
 export interface Route {
   readonly view: string;
@@ -19,6 +20,11 @@ export function linkTo(view: string, parameters: Readonly<Record<string, string 
   const present = Object.entries(parameters).filter(([, value]) => value !== undefined && value !== "");
   const query = new URLSearchParams(present as [string, string][]).toString();
   return `#/${view}${query === "" ? "" : `?${query}`}`;
+}
+
+/** Returns the address of a view of a group. */
+export function linkToGroup(view: string, group: string, parameters: Parameters<typeof linkTo>[1] = {}): string {
+  return linkTo(view, { group: group === defaultGroup ? "" : group, ...parameters });
 }
 
 export function go(address: string): void {

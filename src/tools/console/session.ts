@@ -5,6 +5,8 @@ import { connect, RaftAdmin, type RaftClient, RaftError, type ReadOptions } from
 import { allRights, type Rights } from "./rights.ts";
 
 const storedToken = "durable-raft-token";
+/** Changes with each sign-out in any tab. A tab keeps a copy with its token, which is valid while the two agree. */
+const lastSignOut = "durable-raft-sign-out";
 
 /**
  * Returns the URL of the API, which may be mounted below a path. The page is served either at that URL, or from the
@@ -68,11 +70,15 @@ export class Session {
 export function readToken(): string {
   // The client refuses to send it from here, which the form for signing in explains.
   if (isExposed(storeUrl())) return "";
+  if (sessionStorage.getItem(lastSignOut) !== localStorage.getItem(lastSignOut)) sessionStorage.removeItem(storedToken);
   return sessionStorage.getItem(storedToken) ?? localStorage.getItem(storedToken) ?? "";
 }
 
 export function keepToken(token: string, beyondTab: boolean): void {
   sessionStorage.setItem(storedToken, token);
+  const mark = localStorage.getItem(lastSignOut);
+  if (mark === null) sessionStorage.removeItem(lastSignOut);
+  else sessionStorage.setItem(lastSignOut, mark);
   if (beyondTab) localStorage.setItem(storedToken, token);
 }
 
@@ -80,7 +86,23 @@ export function isTokenKept(): boolean {
   return localStorage.getItem(storedToken) !== null;
 }
 
+/** Signs out all tabs, also those that show another site at the moment. */
 export function clearToken(): void {
   sessionStorage.removeItem(storedToken);
   localStorage.removeItem(storedToken);
+  localStorage.setItem(lastSignOut, String(Date.now()));
+}
+
+/** Reports a sign-out in another tab. Returns a function that ends the reports. */
+export function onSignOut(report: () => void): () => void {
+  let known = localStorage.getItem(lastSignOut);
+  const check = (): void => {
+    const before = known;
+    known = localStorage.getItem(lastSignOut);
+    if (known !== before && readToken() === "") report();
+  };
+  const ended = new AbortController();
+  // A page that returns from the browser's cache has missed the events of the storage.
+  for (const event of ["storage", "pageshow"]) addEventListener(event, check, { signal: ended.signal });
+  return () => ended.abort();
 }

@@ -19,6 +19,14 @@ import { Table } from "./table.tsx";
 
 const roles = ["reader", "writer", "admin"];
 
+/** How long the former secret of a token works beside a new one. */
+const overlapMs = 3_600_000;
+
+interface Secret {
+  readonly name: string;
+  readonly token: string;
+}
+
 type OpenDialog =
   | { readonly revokes: Token }
   | { readonly rotates: Token }
@@ -28,7 +36,7 @@ type OpenDialog =
 
 export function TokensView({ session }: { readonly session: Session }): VNode | null {
   const [dialog, setDialog] = useState<OpenDialog | null>(null);
-  const [secret, setSecret] = useState<{ readonly name: string; readonly token: string } | null>(null);
+  const [secret, setSecret] = useState<Secret | null>(null);
   const page = useLoaded(() => readAllTokens(session), "tokens");
   const [filter, setFilter] = useState("");
   const all = page.value ?? [];
@@ -37,12 +45,12 @@ export function TokensView({ session }: { readonly session: Session }): VNode | 
   );
   const labelOf = ({ id, name }: Token): string =>
     all.some((other) => other.name === name && other.id !== id) ? `${name} (${id})` : name;
-  const rotate = async ({ id, name }: Token): Promise<void> => {
-    const { token } = await session.admin.rotateToken(id);
-    setSecret({ name, token });
+  const made = (given: Secret): void => {
+    setSecret(given);
+    page.reload();
   };
   return (
-    <section>
+    <section class="list">
       <div class="heading">
         <h1>Tokens</h1>
         <Button kind="main" onClick={() => setDialog("new")}>
@@ -73,7 +81,7 @@ export function TokensView({ session }: { readonly session: Session }): VNode | 
             key: token.id,
             cells: [
               <>
-                {token.name}
+                <span class="name">{token.name}</span>
                 <br />
                 <small class="muted whole">{formatTime(token.created_at)}</small>
                 {labelOf(token) !== token.name && (
@@ -84,9 +92,9 @@ export function TokensView({ session }: { readonly session: Session }): VNode | 
                 )}
               </>,
               <span class="whole">{token.role}</span>,
-              token.groups.includes("*") ? "all" : token.groups.join(", "),
-              token.prefixes.length === 0 ? "all" : token.prefixes.map(shownName).join(", "),
-              limitsOf(token.quotas).join(", ") || <span class="whole">none</span>,
+              token.groups.includes("*") ? "all" : <Names names={token.groups} />,
+              token.prefixes.length === 0 ? "all" : <Names names={token.prefixes} />,
+              <Names names={limitsOf(token.quotas)} />,
               expiryOf(token),
             ],
             actions: (
@@ -108,16 +116,7 @@ export function TokensView({ session }: { readonly session: Session }): VNode | 
           }))}
         />
       )}
-      {dialog === "new" && (
-        <NewToken
-          session={session}
-          close={() => setDialog(null)}
-          done={(made) => {
-            setSecret(made);
-            page.reload();
-          }}
-        />
-      )}
+      {dialog === "new" && <NewToken session={session} close={() => setDialog(null)} done={made} />}
       {dialog !== null && dialog !== "new" && "uses" in dialog && (
         <TokenUse session={session} token={dialog.uses} close={() => setDialog(null)} />
       )}
@@ -125,14 +124,13 @@ export function TokensView({ session }: { readonly session: Session }): VNode | 
         <ChangeLimits session={session} token={dialog.limits} done={page.reload} close={() => setDialog(null)} />
       )}
       {dialog !== null && dialog !== "new" && "rotates" in dialog && (
-        <Dialog
-          title={`Give ${labelOf(dialog.rotates)} a new secret?`}
-          action="New secret"
+        <NewSecret
+          session={session}
+          token={dialog.rotates}
+          label={labelOf(dialog.rotates)}
+          done={made}
           close={() => setDialog(null)}
-          perform={() => rotate(dialog.rotates)}
-        >
-          <p>The current secret stops working in one hour. Until then both work.</p>
-        </Dialog>
+        />
       )}
       {dialog !== null && dialog !== "new" && "revokes" in dialog && (
         <Dialog
@@ -164,6 +162,20 @@ async function readAllTokens({ admin }: Session): Promise<readonly Token[]> {
   }
   return tokens.toSorted(
     (one, other) => one.name.localeCompare(other.name) || one.created_at.localeCompare(other.created_at),
+  );
+}
+
+/** A line breaks between the names, and within one only if that alone is too long. */
+function Names({ names }: { readonly names: readonly string[] }): VNode {
+  return (
+    <span class="names">
+      {(names.length === 0 ? ["none"] : names).map((name, at) => (
+        <span key={name}>
+          {shownName(name)}
+          {at < names.length - 1 && ", "}
+        </span>
+      ))}
+    </span>
   );
 }
 
@@ -234,7 +246,7 @@ function Share({ name, used, limit, format }: ShareOptions): VNode | null {
 
 interface NewOptions {
   readonly session: Session;
-  readonly done: (made: { readonly name: string; readonly token: string }) => void;
+  readonly done: (made: Secret) => void;
   readonly close: () => void;
 }
 
@@ -288,6 +300,44 @@ function NewToken({ session, done, close }: NewOptions): VNode | null {
         <summary>Limits</summary>
         {limits.fields}
       </details>
+    </Dialog>
+  );
+}
+
+/** A new secret does not extend its token, so an expired token also gets a new expiry. */
+function NewSecret({
+  session: { admin },
+  token,
+  label,
+  done,
+  close,
+}: UseOptions & NewOptions & { readonly label: string }): VNode {
+  const { id, name, expires_at: expiry } = token;
+  const remainingMs = (): number => (expiry === null ? Infinity : Date.parse(expiry) - Date.now());
+  const [hasExpired, setExpired] = useState(remainingMs() <= 0);
+  const [ttl, setTtl] = useState("");
+  const perform = async (): Promise<void> => {
+    if (!hasExpired && remainingMs() <= 0) {
+      setExpired(true);
+      throw new Error("The token has expired meanwhile. Enter how long it should work.");
+    }
+    const ttlMs = durationMsIn(ttl);
+    if (hasExpired && ttlMs === null) throw new Error("Enter how long the token should work.");
+    // The former secret must end before the token works again.
+    const made = await admin.rotateToken(id, { overlap: hasExpired ? "0" : `${overlapMs}ms` });
+    if (hasExpired) await admin.updateToken(id, { ttl: `${ttlMs}ms` });
+    done({ name, token: made.token });
+  };
+  return (
+    <Dialog title={`Give ${label} a new secret?`} action="New secret" close={close} perform={perform}>
+      <p>
+        {hasExpired
+          ? "This token has expired. It works again with the new secret alone."
+          : expiry !== null && remainingMs() < overlapMs
+            ? `Both secrets work until the token expires, on ${formatTime(expiry)}.`
+            : "The current secret stops working in one hour. Until then both work."}
+      </p>
+      {hasExpired && <Field label="Expires after" value={ttl} onInput={setTtl} required hint="30d, 12h or 10m." />}
     </Dialog>
   );
 }

@@ -526,7 +526,9 @@ describe.skipIf(browserPath === undefined)("the console", () => {
     }
     const state = await (await fetch(new URL(`/v1/groups/${group}/cluster`, cluster.url))).json<object>();
     const page = await open("#/groups");
-    await page.route(/\/v1\/.*cluster(\?|$)/, (route) => route.fulfill({ json: { ...state, quiescent } }));
+    await page.route(/\/v1\/.*cluster(\?|$)/, (route) =>
+      route.fulfill({ json: { ...state, last_request_ms: undefined, quiescent } }),
+    );
     await page.evaluate(`location.hash = "#/cluster?group=${group}"`);
     const parts = page.locator(".situation > section:first-child > *");
     await expect
@@ -605,7 +607,7 @@ describe.skipIf(browserPath === undefined)("the console", () => {
     await page.clock.install();
     await page.route("**/_durable-raft/**", (route) => route.fulfill({ status: 404 }));
     await page.route(/\/v1\/.*cluster(\?|$)/, (route) =>
-      route.fulfill({ json: { ...state, quiescent: true, leader: null } }),
+      route.fulfill({ json: { ...state, last_request_ms: undefined, quiescent: true, leader: null } }),
     );
     await page.goto(cluster.url.href, { waitUntil: "networkidle" });
     await page.getByRole("heading", { name: "This group is idle" }).waitFor();

@@ -313,8 +313,7 @@ describe.skipIf(isBrowserMissing)("dialogs", () => {
     await run("put first");
     await admin.backUpObject("SHOP", "acme");
     await run("put second");
-    const page = await open("#/objects?class=SHOP");
-    await page.getByRole("link", { name: "acme" }).click();
+    const page = await open("#/backups?group=SHOP/acme");
     await page.getByRole("button", { name: "Restore…" }).click();
     await says(page, "Once begun, this can't be stopped.");
     await admin.restoreObject("SHOP", "acme");

@@ -42,7 +42,9 @@ async function asIdle(page: Page): Promise<void> {
   await page.clock.install();
   await page.route(statusPath, async (route) => {
     const response = await fetch(route.request().url());
-    await route.fulfill({ json: { ...(await response.json<GroupState>()), quiescent: true } });
+    await route.fulfill({
+      json: { ...(await response.json<GroupState>()), quiescent: true, last_request_ms: undefined },
+    });
   });
 }
 

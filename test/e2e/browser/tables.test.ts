@@ -103,13 +103,7 @@ test.skipIf(browserPath === undefined)(
     const page = await browser.newPage();
     const errors: string[] = [];
     page.on("pageerror", ({ message }) => errors.push(message));
-    await page.goto(`${cluster.url.href}#/objects?class=SHOP&name=acme`);
-    await page.getByText(/Not updated since .* Each reading loads/).waitFor();
-    await page.route(/\/v1\/objects\//, (route) => route.abort());
-    await page.getByRole("button", { name: "Refresh" }).click();
-    await page.getByText("Unknown", { exact: true }).waitFor();
-    await page.unrouteAll();
-    await page.getByRole("link", { name: "Tables" }).click();
+    await page.goto(`${cluster.url.href}#/tables?group=SHOP/acme`);
     await page.getByRole("link", { name: "orders" }).waitFor();
     await page.getByRole("link", { name: "orders" }).click();
     await page.getByRole("cell", { name: `${hostile}\\u{1b}[2J` }).waitFor();
@@ -132,7 +126,7 @@ test.skipIf(browserPath === undefined)(
     await page.getByLabel("Node").selectOption("n2");
     await page.getByText("0 rows of n2").waitFor();
     await page.setViewportSize({ width: 360, height: 700 });
-    await page.getByRole("link", { name: "Tables of SHOP/acme" }).click();
+    await page.getByRole("link", { name: "All tables" }).click();
     await page.getByRole("link", { name: "replicated_values" }).click();
     await page.getByText('{"text":"hello"}').waitFor();
     expect([await page.evaluate("document.documentElement.scrollWidth"), errors]).toEqual([360, []]);

@@ -118,7 +118,9 @@ test.skipIf(findBrowser() === undefined)(
     await page.route(/v1\/objects(\?|$)/, (route) =>
       route.fulfill({ json: { has_store: false, has_bucket: true, classes } }),
     );
-    await page.route(/deployment\/health/, (route) => route.fulfill({ json: { findings } }));
+    await page.route(/deployment\/health/, (route) =>
+      route.fulfill({ json: { findings: findings.map((one) => ({ ...one, group: null })), groups: [], bindings: [] } }),
+    );
     await page.goto(`${cluster.url.href}raft/`);
     await page.evaluate(readFileSync(createRequire(import.meta.url).resolve("axe-core/axe.min.js"), "utf8"));
     const expectAccessible = async (): Promise<void> => {
@@ -131,11 +133,13 @@ test.skipIf(findBrowser() === undefined)(
     await page.getByLabel("Token").fill(token);
     await page.getByRole("button", { name: "Sign in" }).click();
     await page.getByRole("link", { name: markup }).waitFor();
-    expect(await page.getByLabel("Views").textContent()).toBe("Objects");
+    expect(await page.getByRole("navigation").textContent()).toBe("Groups");
     await expectAccessible();
-    expect(await page.getByText("backup failed").allTextContents()).toEqual(["1 backup failed", "Backup failed"]);
+    await page.getByText("The last backup failed for 1 object").waitFor();
+    await page.getByRole("row", { name: /ROOM\/room-1 .*backup failed/ }).waitFor();
     await page.unrouteAll();
     await page.getByRole("link", { name: markup }).click();
+    await page.getByRole("link", { name: "Backups", exact: true }).click();
     await page.getByRole("button", { name: "Back up now" }).click();
     await page.getByRole("button", { name: "Restore…" }).click();
     await visitRoom(cluster, markup, "second");
@@ -158,10 +162,11 @@ test.skipIf(findBrowser() === undefined)(
     await page.getByRole("button", { name: "Refresh" }).click();
     await warning.waitFor();
     await expectAccessible();
-    await page.getByRole("link", { name: "Objects of ROOM" }).click();
+    await page.getByRole("link", { name: "Groups", exact: true }).click();
     await expect.poll(() => page.getByText("backup failed").count(), patience).toBe(0);
     await page.getByRole("searchbox").fill("room-");
-    const listing = page.getByRole("table").filter({ hasText: "Backup size" });
-    await expect.poll(() => listing.getByRole("rowheader").allTextContents(), patience).toEqual(["room-1", "room-2"]);
+    await expect
+      .poll(() => page.getByRole("rowheader").allTextContents(), patience)
+      .toEqual(["ROOM/room-1", "ROOM/room-2"]);
   },
 );

@@ -34,7 +34,7 @@ export async function permittedArchive(cluster: ClusterClient, target: Target, i
   }
   // If the epoch of the last deleted group is unknown, `formerEpoch` defaults to the current epoch. The archive then
   // attributes no backup to that deleted group.
-  const { epoch, formerEpoch = epoch, isDeleted, isCertain } = await readLastGroup(cluster, target);
+  const { epoch, formerEpoch = epoch, isDeleted, isCertain } = await readLastGroup(cluster, target, peekLife);
   if (!isCertain && !mayUseFormer) {
     const message =
       "The directory or the nodes of this group are not responding, so its backups can't be distinguished from those of a deleted group.";
@@ -46,6 +46,12 @@ export async function permittedArchive(cluster: ClusterClient, target: Target, i
   // Until a new group takes the name, all backups are of former ones.
   const former = isDeleted ? { epoch: Number.POSITIVE_INFINITY, formerEpoch: epoch } : { epoch, formerEpoch };
   return new Archive(env.RAFT_BACKUPS, group, { ...former, isCertain });
+}
+
+/** A call to the nodes of an unused name would create its group, and a caller may have mistyped the name. */
+async function peekLife(cluster: ClusterClient, target: Target): ReturnType<typeof readLife> {
+  const isUnused = target.mustExist !== true && (await cluster.isUnused(target));
+  return isUnused ? { epoch: 0, hasDeleted: false } : await readLife(cluster, target);
 }
 
 /** The backups of the last group with this name, for the Worker's own use. */
@@ -96,14 +102,18 @@ export async function readDeletedEpoch(cluster: ClusterClient, target: Target): 
  * Reads the epoch from the directory and from the nodes, and takes the higher one. The directory can be behind after
  * its forced recovery, and the nodes can be behind in a new deployment.
  */
-async function readLastGroup(cluster: ClusterClient, target: Target): Promise<Owner & { readonly isDeleted: boolean }> {
+async function readLastGroup(
+  cluster: ClusterClient,
+  target: Target,
+  askNodes = readLife,
+): Promise<Owner & { readonly isDeleted: boolean }> {
   // These two can't be deleted.
   if (target.group === defaultGroup || target.group === systemGroup) {
     return { epoch: 0, isCertain: true, isDeleted: false };
   }
   const [entry, life] = await Promise.all([
     target.directoryError ?? new GroupDirectory(cluster, target).find(target.group).catch(returning()),
-    readLife(cluster, target).catch(returning()),
+    askNodes(cluster, target).catch(returning()),
   ]);
   const ofNodes = life instanceof ApiError ? -1 : life.epoch;
   if (entry instanceof ApiError) {

@@ -4,9 +4,12 @@ import type { VNode } from "preact";
 import type { Finding } from "../../../client/index.ts";
 import { Button } from "../parts.tsx";
 import { adviceOf } from "../problems.ts";
+import { linkToGroup } from "../route.ts";
 import { tones } from "./status.ts";
 
 interface Options {
+  /** Null for the findings of the deployment. */
+  readonly group: string | null;
   readonly findings: readonly Finding[] | undefined;
   /** Null if the user may not change the members. */
   readonly replace: ((id: string) => void) | null;
@@ -14,7 +17,7 @@ interface Options {
   readonly isOld: boolean;
 }
 
-export function Findings({ findings, replace, isOld }: Options): VNode {
+export function Findings({ group, findings, replace, isOld }: Options): VNode {
   return (
     <>
       {findings?.map(({ code, level, text, advice, nodes, replaceable = false }) =>
@@ -26,9 +29,13 @@ export function Findings({ findings, replace, isOld }: Options): VNode {
         ) : (
           <p key={text} class={`notice ${tones[level]}`}>
             <b>{text}</b>{" "}
-            {(replace === null ? advice : adviceOf({ code, advice }))
-              .split("`")
-              .map((part, at) => (at % 2 === 0 ? part : <code key={at}>{part}</code>))}{" "}
+            {code === "work_failing" && group !== null ? (
+              <a href={linkToGroup("work", group)}>See its pending work</a>
+            ) : (
+              (replace === null ? advice : adviceOf({ code, advice }))
+                .split("`")
+                .map((part, at) => (at % 2 === 0 ? part : <code key={at}>{part}</code>))
+            )}{" "}
             {replace !== null &&
               replaceable &&
               nodes.map((id) => (

@@ -2,7 +2,7 @@
 
 import type { ComponentChildren, VNode } from "preact";
 import { useRef, useState } from "preact/hooks";
-import type { GroupState, NodeState, ObjectState } from "../../../client/index.ts";
+import type { GroupState, NodeState } from "../../../client/index.ts";
 import { formatBytes, formatCount, formatDuration } from "../../../support/format.ts";
 import { describeLeaderChange } from "../../shared/leader-change.ts";
 import { Freshness, useIsOld } from "../freshness.tsx";
@@ -16,7 +16,7 @@ import { Findings } from "./findings.tsx";
 import { RegionMap } from "./map.tsx";
 import { type MemberAction, MemberDialog } from "./members.tsx";
 import { type Rates, ratesBetween, type Reading, readMetrics } from "./metrics.ts";
-import { down, oldHeadingOf, progressOf, scarceShare } from "./status.ts";
+import { activityOf, down, isIdle, oldHeadingOf, progressOf, scarceShare } from "./status.ts";
 import { pauseAfter, useMemberAction, whyIdle } from "./watching.ts";
 
 const intervalMs = 2000;
@@ -37,7 +37,7 @@ export function ClusterView({ session }: { readonly session: Session }): VNode |
       const state = await session.admin.status();
       const before = last.current;
       // The metrics of an idle group do not change, and a failure to read them must not hide the status.
-      const text = state.quiescent || !hasMetrics ? null : await session.admin.metrics().catch(() => null);
+      const text = isIdle(state) || !hasMetrics ? null : await session.admin.metrics().catch(() => null);
       const reading = text === null ? null : readMetrics(text, Date.now());
       const rate = before?.reading && reading ? ratesBetween(before.reading, reading) : null;
       const rates = [...(before?.rates ?? []), ...(rate === null ? [] : [rate])].slice(-shownRates);
@@ -58,10 +58,16 @@ export function ClusterView({ session }: { readonly session: Session }): VNode |
     <>
       <Freshness of={observed} why={whyIdle} />
       <div class={`situation ${isOld ? "outdated" : ""}`}>
-        <Summary state={state} oldHeading={isOld ? oldHeadingOf(observed) : null} replace={replace} wake={wake} />
+        <Summary
+          group={session.group}
+          state={state}
+          oldHeading={isOld ? oldHeadingOf(observed) : null}
+          replace={replace}
+          wake={wake}
+        />
         <RegionMap nodes={state.nodes} leader={state.leader} />
       </div>
-      {!state.quiescent && hasMetrics && <Charts rates={rates} />}
+      {!isIdle(state) && hasMetrics && <Charts rates={rates} />}
       <Nodes state={state} choose={isAdmin(session.rights) ? choose : null} />
       {action !== null && <MemberDialog session={session} state={state} action={action} done={reload} close={close} />}
     </>
@@ -81,6 +87,7 @@ function LeaderChange({ state: { leader_change: change } }: { readonly state: Gr
 }
 
 interface SummaryOptions {
+  readonly group: string;
   readonly state: GroupState;
   /** Null if the state is the present one. */
   readonly oldHeading: string | null;
@@ -88,21 +95,21 @@ interface SummaryOptions {
   readonly wake: () => Promise<unknown>;
 }
 
-function Summary({ state, oldHeading, replace, wake }: SummaryOptions): VNode | null {
+function Summary({ group, state, oldHeading, replace, wake }: SummaryOptions): VNode | null {
   const { health } = state;
   const isOld = oldHeading !== null;
-  const isIdle = state.quiescent && health.available;
+  const isAsleep = isIdle(state) && health.available;
   const trouble = troubleOf(state);
   const seeking = state.nodes.filter(seeksVotes).map(({ id }) => id);
   return (
-    <section class={isIdle ? "asleep" : "summary"} aria-live="polite">
+    <section class={isAsleep ? "asleep" : "summary"} aria-live="polite">
       <h1>{oldHeading ?? trouble ?? activityOf(state)}</h1>
-      <Findings findings={health.findings} replace={replace} isOld={isOld} />
+      <Findings group={group} findings={health.findings} replace={replace} isOld={isOld} />
       {!isOld && !health.available && seeking.length > 0 && (
         <p>Nodes that respond to this page, but get too few votes from the others: {seeking.join(", ")}.</p>
       )}
       {!isOld && trouble !== null && health.available && <h2>{activityOf(state)}</h2>}
-      {isIdle ? (
+      {isAsleep ? (
         <p>
           An idle group has had no requests for a while, so its nodes have no timers and cost nothing but storage. The
           next request wakes it within two round trips. What you see here is what the nodes last knew.
@@ -111,8 +118,8 @@ function Summary({ state, oldHeading, replace, wake }: SummaryOptions): VNode | 
         <p class="muted">{progressOf(state)}</p>
       )}
       {!isOld && <LeaderChange state={state} />}
-      {!isOld && !isIdle && health.level === "ok" && <p class="notice good">{health.summary}</p>}
-      {isIdle && <WakeButton wake={wake} />}
+      {!isOld && !isAsleep && health.level === "ok" && <p class="notice good">{health.summary}</p>}
+      {isAsleep && <WakeButton wake={wake} />}
     </section>
   );
 }
@@ -149,16 +156,11 @@ function troubleOf({ health }: GroupState): string | null {
   return health.available ? "This group needs attention" : "This group is unavailable";
 }
 
-function activityOf({ quiescent, leader }: GroupState): string {
-  if (quiescent) return "This group is idle";
-  return leader === null ? "No leader" : `${leader} leads`;
-}
-
-export function Nodes({
+function Nodes({
   state,
   choose,
 }: {
-  readonly state: GroupState | ObjectState;
+  readonly state: GroupState;
   /** Null if the user may not change the members. */
   readonly choose: ((action: MemberAction) => void) | null;
 }): VNode | null {
@@ -182,10 +184,10 @@ export function Nodes({
   );
 }
 
-function cellsOf(node: NodeState, state: GroupState | ObjectState): ComponentChildren[] {
+function cellsOf(node: NodeState, state: GroupState): ComponentChildren[] {
   const { id, member, location_hint: region, reachable, lag, store, round_trip_ms: roundTripMs } = node;
   const isLeader = id === state.leader;
-  const voter = seeksVotes(node) ? "candidate" : state.quiescent ? "voter" : "follower";
+  const voter = seeksVotes(node) ? "candidate" : isIdle(state) ? "voter" : "follower";
   const role = isLeader ? "leader" : member === "learner" ? "learner" : voter;
   return [
     id,

@@ -4,6 +4,7 @@ import { useState } from "preact/hooks";
 import type { GroupState } from "../../../client/index.ts";
 import type { Loaded } from "../loading.ts";
 import type { MemberAction } from "./members.tsx";
+import { isIdle } from "./status.ts";
 
 /** Longer than the 10 seconds after which an idle Durable Object leaves memory. */
 export const idlePauseMs = 15_000;
@@ -17,7 +18,7 @@ export const whyIdle = "The group was idle, so this page has stopped looking.";
  * @param state undefined after a failure
  */
 export function pauseAfter(state: GroupState | undefined, activeMs: number): number | null {
-  if (state === undefined || !state.quiescent || !state.health.available) return activeMs;
+  if (state === undefined || !isIdle(state) || !state.health.available) return activeMs;
   return state.nodes.every(({ reachable }) => reachable) ? null : idlePauseMs;
 }
 

@@ -1,16 +1,17 @@
 /** The tables and rows of an object or a state machine, a page at a time. */
 
 import type { VNode } from "preact";
-import { useMemo, useRef, useState } from "preact/hooks";
+import { useRef, useState } from "preact/hooks";
 import type { RaftAdmin, RowOptions, TableList } from "../../../client/index.ts";
 import { plural } from "../../../support/format.ts";
 import { cellText, rowCountText } from "../../shared/table-text.ts";
 import { shownText } from "../data/names.ts";
 import { Freshness } from "../freshness.tsx";
 import { useLoaded } from "../loading.ts";
-import { Button, Filter, Waiting } from "../parts.tsx";
+import { Paged, usePages } from "../pager.tsx";
+import { Filter, Waiting } from "../parts.tsx";
 import { go, linkTo, type Route } from "../route.ts";
-import { Session } from "../session.ts";
+import type { Session } from "../session.ts";
 import { Table } from "../table.tsx";
 
 type Choice = Readonly<Record<string, string | undefined>>;
@@ -21,9 +22,9 @@ const pageOptions = { limit: 50, value_bytes: 200 };
 /** Each request loads the group's nodes into memory, so this view does not poll. */
 export function TablesView({ session, route }: { readonly session: Session; readonly route: Route }): VNode {
   const choice: Choice = Object.fromEntries(route.parameters);
-  const { data = "", node, table } = choice;
-  const { admin } = useMemo(() => new Session(session.token, data), [session.token, data]);
-  const list = useLoaded(() => admin.listTables({ node }), JSON.stringify([data, node, table === undefined]));
+  const { group, node, table } = choice;
+  const { admin } = session;
+  const list = useLoaded(() => admin.listTables({ node }), JSON.stringify([node, table === undefined]));
   // If the chosen node does not respond, the others must stay on offer.
   const known = useRef<readonly string[]>([]);
   known.current = list.value?.nodes ?? known.current;
@@ -31,19 +32,17 @@ export function TablesView({ session, route }: { readonly session: Session; read
   const columns = list.value?.tables.find(({ name }) => name === table)?.columns.map(({ name }) => name) ?? [];
   return (
     <section class="rows">
-      <p>
-        {table === undefined ? (
-          <a href={linkTo("objects", { class: data.split("/")[0] })}>Objects</a>
-        ) : (
-          <a href={linkTo("objects", { data, node })}>Tables of {shownText(data)}</a>
-        )}
-      </p>
+      {table !== undefined && (
+        <p>
+          <a href={linkTo("tables", { group, node })}>All tables</a>
+        </p>
+      )}
       <div class="heading">
-        <h1>{shownText(table ?? data)}</h1>
+        <h1>{shownText(table ?? "Tables")}</h1>
         <select
           aria-label="Node"
           value={node ?? ""}
-          onChange={(event) => go(linkTo("objects", { ...choice, node: event.currentTarget.value }))}
+          onChange={(event) => go(linkTo("tables", { ...choice, node: event.currentTarget.value }))}
         >
           <option value="">Newest node</option>
           {[...nodes].map((id) => (
@@ -75,7 +74,7 @@ function Tables({ list, choice }: { readonly list: TableList; readonly choice: C
   const rows = list.tables.map((table) => {
     const name = shownText(table.name);
     const link =
-      table.kind === "table" ? <a href={linkTo("objects", { ...choice, table: table.name })}>{name}</a> : name;
+      table.kind === "table" ? <a href={linkTo("tables", { ...choice, table: table.name })}>{name}</a> : name;
     const columns = shownText(table.columns.map((column) => column.name).join(", "));
     return { key: table.name, cells: [link, rowCountText(table), columns] };
   });
@@ -99,18 +98,21 @@ interface RowsOptions {
 }
 
 function Rows({ admin, table, columns, choice }: RowsOptions): VNode {
-  const { data, node, column, operator = "=", value } = choice;
-  const [cursors, setCursors] = useState<readonly string[]>([]);
+  const { group, node, column, operator = "=", value } = choice;
+  const pages = usePages();
   const [typed, setTyped] = useState({ column, operator, value: value ?? "" });
   const filter = value === undefined ? {} : ({ column, operator, value } as RowOptions);
-  const after = cursors.at(-1);
+  const { after } = pages;
   const loaded = useLoaded(() => admin.listRows(table, { ...pageOptions, ...filter, node, after }), after ?? "");
   const page = loaded.value;
   const next = page?.next ?? null;
   const apply = (event: Event): void => {
     event.preventDefault();
     const chosen = typed.value === "" ? {} : { ...typed, column: typed.column ?? columns[0] };
-    go(linkTo("objects", { data, node, table, ...chosen }));
+    go(linkTo("tables", { group, node, table, ...chosen }));
+    // The same filter has the same address, which loads nothing by itself.
+    pages.reset();
+    loaded.reload();
   };
   const select = (name: "column" | "operator", label: string, options: readonly string[]): VNode => (
     <select
@@ -134,30 +136,28 @@ function Rows({ admin, table, columns, choice }: RowsOptions): VNode {
         <button class="button">Filter</button>
       </form>
       <Freshness of={loaded} />
-      {page === undefined && loaded.isLoading && <Waiting hint="" />}
-      <Warning text={page?.warning} />
-      {page !== undefined && (
-        <>
-          <div class="wide" role="region" aria-label="Rows" tabIndex={0}>
-            <Table
-              columns={page.columns.map(shownText)}
-              rows={page.rows.map((row, at) => ({
-                key: String(at),
-                cells: row.map((cell) => shownText(cellText(cell))),
-              }))}
-            />
-          </div>
-          <p class="muted" role="status">
-            {plural(page.rows.length, "row")} of {page.node}
-            {page.examined > page.rows.length && `, among ${plural(page.examined, "row")} examined`}.
-            {next !== null && " The table continues."}
-          </p>
-        </>
-      )}
-      <div class="actions start">
-        {cursors.length > 0 && <Button onClick={() => setCursors(cursors.slice(0, -1))}>Previous</Button>}
-        {next !== null && <Button onClick={() => setCursors([...cursors, next])}>Next</Button>}
-      </div>
+      <Paged pages={pages} next={next}>
+        {page === undefined && loaded.isLoading && <Waiting hint="" />}
+        <Warning text={page?.warning} />
+        {page !== undefined && (
+          <>
+            <div class="wide" role="region" aria-label="Rows" tabIndex={0}>
+              <Table
+                columns={page.columns.map(shownText)}
+                rows={page.rows.map((row, at) => ({
+                  key: String(at),
+                  cells: row.map((cell) => shownText(cellText(cell))),
+                }))}
+              />
+            </div>
+            <p class="muted" role="status">
+              {plural(page.rows.length, "row")} of {page.node}
+              {page.examined > page.rows.length && `, among ${plural(page.examined, "row")} examined`}.
+              {next !== null && " The table continues."}
+            </p>
+          </>
+        )}
+      </Paged>
     </>
   );
 }

@@ -2,12 +2,12 @@
 
 import type { VNode } from "preact";
 import { useState } from "preact/hooks";
-import type { GroupSettings } from "../../client/index.ts";
-import { formatBytes } from "../../support/format.ts";
-import { limitIn } from "./input.ts";
-import { useLoaded } from "./loading.ts";
-import { Dialog, Field, Problem, Waiting } from "./parts.tsx";
-import type { Session } from "./session.ts";
+import type { GroupSettings } from "../../../client/index.ts";
+import { formatBytes } from "../../../support/format.ts";
+import { limitIn } from "../input.ts";
+import { useLoaded } from "../loading.ts";
+import { Dialog, Field, Problem, Waiting } from "../parts.tsx";
+import type { Session } from "../session.ts";
 
 /** The field's label and hint, and how many of the API's units one of its own has. */
 const fields = [

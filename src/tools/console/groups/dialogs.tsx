@@ -2,10 +2,10 @@
 
 import type { VNode } from "preact";
 import { useState } from "preact/hooks";
-import { RaftError } from "../../client/index.ts";
-import { Button, Dialog, Field, Progress } from "./parts.tsx";
-import type { Session } from "./session.ts";
-import { useWork } from "./work.ts";
+import { RaftError } from "../../../client/index.ts";
+import { Button, Dialog, Field, Progress } from "../parts.tsx";
+import type { Session } from "../session.ts";
+import { useWork } from "../work.ts";
 
 interface NewOptions {
   readonly session: Session;

@@ -1,156 +1,77 @@
-/** One replicated object: its nodes, its size and its backups. */
+/** The backups of an object or a state machine: make one, and restore one. */
 
 import type { VNode } from "preact";
-import { useEffect, useRef, useState } from "preact/hooks";
-import {
-  type ObjectBackup,
-  type ObjectChoice,
-  type ObjectIdentity,
-  type ObjectRestoreOptions,
-  type ObjectState,
-  RaftError,
-} from "../../../client/index.ts";
-import { formatAge, formatBytes, formatTime, plural } from "../../../support/format.ts";
-import { Findings } from "../cluster/findings.tsx";
-import { headlineOf } from "../cluster/status.ts";
-import { Nodes } from "../cluster/view.tsx";
+import { useRef, useState } from "preact/hooks";
+import { hasCode } from "../../../client/base/errors.ts";
+import { type ObjectBackup, type ObjectRestoreOptions, type ObjectState, RaftError } from "../../../client/index.ts";
+import { formatBytes, formatTime, plural } from "../../../support/format.ts";
 import { shownName } from "../data/names.ts";
-import { Freshness, useIsOld } from "../freshness.tsx";
+import { Freshness } from "../freshness.tsx";
 import { useLoaded } from "../loading.ts";
-import { Button, Dialog, Problem, Waiting } from "../parts.tsx";
-import { linkTo } from "../route.ts";
+import { Button, Dialog, Problem, Progress, Waiting } from "../parts.tsx";
 import type { Session } from "../session.ts";
 import { Table } from "../table.tsx";
+import { useWork } from "../work.ts";
 
-export const stateWords = { present: "Present", deleted: "Deleted", moved: "Moved back", absent: "Only backups" };
+export const stateWords = { present: "present", deleted: "deleted", moved: "moved back", absent: "only backups" };
 const reasonWords = { plan: "Scheduled", manual: "On request", before_restore: "Before a restore" };
 
-export function labelOf({ name, group }: ObjectIdentity): string {
-  return name === null || name.trim() === "" ? group : shownName(name);
+/** Splits a name such as `BOOK/acme`. */
+export function objectOf(group: string): readonly [binding: string, name: string] {
+  const slash = group.indexOf("/");
+  return [group.slice(0, slash), group.slice(slash + 1)];
 }
 
 interface Options {
   readonly session: Session;
-  readonly className: string;
-  readonly object: ObjectChoice;
+  /** A restore can bring back a deleted object. */
+  readonly restored: () => void;
 }
 
 /** Each request loads the object's nodes into memory, so this view does not poll. */
-export function ObjectView({ session, className, object }: Options): VNode {
-  const loaded = useLoaded(() => session.admin.getObject(className, object), "");
+export function ObjectBackups({ session: { admin, group }, restored }: Options): VNode {
+  const object = objectOf(group);
+  const loaded = useLoaded(() => admin.getObject(...object), group);
   const { value: state, error, reload } = loaded;
-  const isOld = useIsOld(loaded);
-  const heading = useRef<HTMLHeadingElement>(null);
-  useEffect(() => heading.current?.focus(), []);
-  const asked = typeof object === "string" ? object : object.group;
-  return (
-    <>
-      <section>
-        <p>
-          <a href={linkTo("objects", { class: className })}>Objects of {className}</a>
-        </p>
-        <div class="heading">
-          <h1 ref={heading} tabIndex={-1}>
-            {state === undefined ? shownName(asked) : labelOf(state)}
-          </h1>
-          <div class="actions">
-            {state?.state === "present" && (
-              <a class="button" href={linkTo("objects", { data: `${className}/${state.name ?? state.group}` })}>
-                Tables
-              </a>
-            )}
-          </div>
-        </div>
-        <Freshness of={loaded} why="Each reading loads the object's nodes into memory." />
-        {state === undefined && error === undefined && <Waiting hint="A node may be unreachable." />}
-        {state !== undefined && <Facts state={state} hasFailed={error !== undefined} />}
-        <Findings findings={state?.health?.findings} replace={null} isOld={isOld} />
-      </section>
-      {state?.state === "present" && <Nodes state={state} choose={null} />}
-      {state !== undefined && <Backups object={object} session={session} state={state} reload={reload} />}
-    </>
-  );
-}
-
-function Facts({ state, hasFailed }: { readonly state: ObjectState; readonly hasFailed: boolean }): VNode {
-  const { last_backup: last, size_bytes: bytes } = state;
-  const other = { tone: "notice", word: hasFailed ? "Unknown" : stateWords[state.state], detail: "" };
-  const { tone, word, detail } = state.state === "present" && !hasFailed ? headlineOf(state) : other;
-  return (
-    <div class="tiles">
-      <div class="tile">
-        <span class="muted">State</span>
-        <strong class={`health-${tone}`}>{word}</strong>
-        <small>{detail}</small>
-      </div>
-      <div class="tile">
-        <span class="muted">Size</span>
-        <strong>{bytes === null ? "–" : formatBytes(bytes)}</strong>
-        {bytes !== null && <small>of one node's database</small>}
-      </div>
-      <div class="tile">
-        <span class="muted">Last backup</span>
-        <strong>{last === null ? "None" : formatAge(last.time, Date.now())}</strong>
-        <small>
-          {last !== null && state.changed && "changed since, "}
-          {state.planned ? "in the backup plan" : "not in the backup plan"}
-        </small>
-      </div>
-    </div>
-  );
-}
-
-interface BackupsOptions {
-  readonly session: Session;
-  readonly object: ObjectChoice;
-  readonly state: ObjectState;
-  readonly reload: () => void;
-}
-
-function Backups({ session: { admin }, object, state, reload }: BackupsOptions): VNode {
   const [chosen, setChosen] = useState<ObjectBackup | null>(null);
-  const [{ isBusy = false, problem, done }, setOutcome] = useState<{
-    isBusy?: boolean;
-    problem?: unknown;
-    done?: string;
-  }>({});
+  const [done, setDone] = useState<string>();
+  const work = useWork();
   const backUp = async (): Promise<void> => {
-    setOutcome({ isBusy: true });
-    try {
-      await admin.backUpObject(state.class, object);
-      setOutcome({ done: "The object is backed up." });
-      reload();
-    } catch (error) {
-      setOutcome({ problem: error });
-    }
+    setDone(undefined);
+    await admin.backUpObject(...object);
+    setDone("The backup is made.");
+    reload();
   };
   const restore = async ({ id, time }: ObjectBackup, effects: EffectChoice): Promise<void> => {
-    setOutcome({});
-    const { saved } = await admin.restoreObject(state.class, object, { backup: id, effects }).finally(reload);
+    setDone(undefined);
+    const { saved } = await admin.restoreObject(...object, { backup: id, effects }).finally(reload);
     const undo = saved === null ? "" : ` To undo this, restore the backup of ${formatTime(saved.time)}.`;
-    setOutcome({ done: `Restored to ${formatTime(time)}.${undo}` });
+    setDone(`Restored to ${formatTime(time)}.${undo}`);
+    restored();
   };
   return (
     <section>
       <div class="heading">
-        <h2>Backups</h2>
-        {state.state === "present" && (
-          <Button kind="main" disabled={isBusy} onClick={backUp}>
-            {isBusy ? "Backing up…" : "Back up now"}
+        <h1>Backups</h1>
+        {state?.state === "present" && (
+          <Button kind="main" disabled={work.isBusy} onClick={() => work.run(backUp)}>
+            {work.isBusy ? "Backing up…" : "Back up now"}
           </Button>
         )}
       </div>
-      <Problem error={problem} />
+      {state !== undefined && <p class="muted">{standingOf(state)}</p>}
+      <Progress work={work} />
+      {hasCode(error, "misconfigured") ? <Problem error={error} /> : <Freshness of={loaded} />}
       <div role="status">{done !== undefined && <p class="notice good">{done}</p>}</div>
-      {state.unrestored !== null && (
+      {state === undefined && error === undefined && <Waiting hint="A node may be unreachable." />}
+      {state?.unrestored && (
         <p class="notice">
           This object has begun again without its data of an earlier deployment. To get that data, restore the backup of{" "}
           {formatTime(state.unrestored.time)}.
         </p>
       )}
-      {state.backups.length === 0 ? (
-        <p class="empty">There is no backup of this object yet.</p>
-      ) : (
+      {state?.backups.length === 0 && <p class="empty">There is no backup of this group.</p>}
+      {state !== undefined && state.backups.length > 0 && (
         <Table
           columns={["Time", "Reason", "Size"]}
           numbers={["Size"]}
@@ -169,17 +90,27 @@ function Backups({ session: { admin }, object, state, reload }: BackupsOptions):
           }))}
         />
       )}
-      {chosen !== null && (
+      {state !== undefined && chosen !== null && (
         <RestoreDialog
           state={state}
           backup={chosen}
-          read={() => admin.getObject(state.class, object)}
+          read={() => admin.getObject(...object)}
           restore={restore}
           close={() => setChosen(null)}
         />
       )}
     </section>
   );
+}
+
+function standingOf({ class: binding, state, planned, changed, last_backup: last }: ObjectState): string {
+  if (state === "deleted") return "This group was deleted. A restore brings it back.";
+  if (state === "absent") return "This group does not exist in this deployment. A restore creates it.";
+  if (state === "moved") return "This object has moved back to its plain class.";
+  const plan = planned
+    ? `${binding} is in the backup plan, so the cron trigger backs up its groups that have changed.`
+    : `${binding} is not in RAFT_BACKUP_PLAN, so the cron trigger does not back it up.`;
+  return last === null ? plan : `${plan} This one has ${changed ? "" : "not "}changed since its last backup.`;
 }
 
 type EffectChoice = ObjectRestoreOptions["effects"];
@@ -214,14 +145,14 @@ function RestoreDialog({ state, backup, read, restore, close }: DialogOptions): 
   };
   return (
     <Dialog
-      title={`Restore ${labelOf(state)}?`}
+      title={`Restore ${shownName(state.name ?? state.group)}?`}
       action="Replace its data"
       kind="danger"
       perform={perform}
       close={close}
     >
       <p>
-        This replaces all data of the object with the backup of {formatTime(backup.time)}
+        This replaces all data of the group with the backup of {formatTime(backup.time)}
         {originOf(backup)}. Its present data is backed up first. Writes, and all calls to a large object, fail until the
         restore is complete, so keep this page open.
       </p>
