@@ -9,11 +9,18 @@ import type { Answer, Question } from "./release-process.ts";
 import { writeReleaseTree } from "./release-tree.ts";
 import { newFolder } from "./scratch.ts";
 
+/** A last column of the table. Its texts end in a bar, or are empty if the table lacks it. */
+export interface ExtraColumn {
+  readonly head: string;
+  cellOf(figure: Figure): Promise<string>;
+}
+
 /** Returns false if a figure is worse, or if the commit cannot play its scene. */
 export async function compareWithRelease(
   commit: string,
   figures: readonly Figure[],
   conditions: Conditions,
+  column: ExtraColumn,
 ): Promise<boolean> {
   const folder = newFolder();
   writeReleaseTree(commit, folder);
@@ -23,14 +30,19 @@ export async function compareWithRelease(
   process.once("exit", () => release.kill());
 
   const lines: Line[] = [];
-  console.log(`| figure | ${commit} | now | by more than a twentieth |\n| - | - | - | - |`);
+  console.log(
+    `| figure | ${commit} | now | by more than a twentieth |${column.head}\n| - | - | - | - |${column.head && " - |"}`,
+  );
   for (const figure of figures) {
     const answered = Promise.race([once(release, "message"), ended]);
     if (release.connected) release.send({ name: figure.name, conditions } satisfies Question);
     const measured = await figure.measure(conditions);
+    const cell = await column.cellOf(figure);
     const [answer] = (await answered) as [Answer];
     for (const line of compare(figure, answer, measured)) {
-      console.log(`| ${line.name} | ${line.former} | ${line.now} | ${line.verdict} |`);
+      console.log(
+        `| ${line.name} | ${line.former} | ${line.now} | ${line.verdict} |${line.name === figure.name ? cell : ""}`,
+      );
       lines.push(line);
     }
   }

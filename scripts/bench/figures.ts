@@ -2,8 +2,9 @@
 
 import { readdirSync } from "node:fs";
 import { join } from "node:path";
+import { nextFormats } from "../../src/support/bytes/next-formats.ts";
 import { provideWorkerdModules } from "../../test/fuzz/workerd-modules.ts";
-import type { Figure } from "../../test/world/benchmark/scenes.ts";
+import type { Conditions, Figure, Measured } from "../../test/world/benchmark/scenes.ts";
 import type { MapName } from "../../test/world/map.ts";
 
 export async function loadFigures(map: MapName): Promise<readonly Figure[]> {
@@ -18,6 +19,12 @@ export async function loadFigures(map: MapName): Promise<readonly Figure[]> {
   // Their scenes have callers and faults in Europe.
   const others = map === "C" ? [] : [...faults, ...costs, backups, partitions];
   return [...latencies, ...applications, ...(await loadCalls()), ...others];
+}
+
+/** Plays the scene with the writers of the stored forms that this release only reads. */
+export async function measureNext(figure: Figure, conditions: Conditions): Promise<Measured> {
+  Reflect.set(globalThis, nextFormats, true);
+  return await figure.measure(conditions).finally(() => Reflect.deleteProperty(globalThis, nextFormats));
 }
 
 /** Each file of `test/world/figures` exports the `figures` of some calls of the client. */

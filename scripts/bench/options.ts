@@ -34,13 +34,14 @@ The CPU time, rows, requests and price of each kind of call, beside a plain obje
 What users in several regions wait and pay, also while a region fails, in virtual time:
 
   --world          prints each figure, beside its target if it has one
-  --only TEXT      only those with this text in their names, such as "busy," or "failover,"
+  --only TEXT      only those with this text in their names, such as "busy,", "ledger," or "failover,"
   --map A|B|C      the nodes are in weur, enam and eeur (A), in enam, weur and apac (B),
                    or in wnam, enam and apac-ne (C, which lacks the scenes with callers in Europe)
   --commit MS      how long a commit takes (15)
   --no-keep-leader without the setting keepLeader
   --trace          also prints the trips, runs or rows behind each figure
   --against COMMIT prints each figure beside that of this commit, and fails if one is worse by more than a twentieth
+  --next           also prints it for the stored forms that this release reads, and only the next one will write
   --scale N        a part of the runs, such as 0.2 for a trial (1)
 
 The CPU time of new isolates up to their first response. It needs Linux:
@@ -122,7 +123,7 @@ export function parseOptions(words: readonly string[], token: string): Options |
     throw new Error("--against needs --world, --calls or --start");
   }
   if (values.trace && !(world || calls)) throw new Error("--trace needs --world or --calls");
-  if (values.next && !calls) throw new Error("--next needs --calls");
+  if (values.next && !(world || calls)) throw new Error("--next needs --world or --calls");
   if (world && values.trace && values.against !== undefined) throw new Error("choose one of --trace and --against");
   if (map !== "A" && map !== "B" && map !== "C") throw new Error(`--map takes A, B or C, not ${JSON.stringify(map)}`);
   const shares = parseMix(mix);

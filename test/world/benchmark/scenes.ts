@@ -29,6 +29,8 @@ export interface Figure {
   readonly targets?: readonly number[];
   /** Replaces `targets` with bounds that follow from any map. */
   targetsOn?(conditions: Omit<Conditions, "scale">): readonly number[];
+  /** The bounds with `--next`, on map A with commits of 15 ms. */
+  readonly nextTargets?: readonly number[];
   /** Whether it takes so long that it runs only with `--only`. */
   readonly isLong?: true;
   measure(conditions: Conditions): Promise<Measured>;

@@ -56,8 +56,8 @@ function mediansByPlace(timesMs: readonly number[]): Measured {
 }
 
 /** All keys exist, and the history is full. */
-function inOldGroup(conditions: Conditions, isolates: number, scene: (stage: World) => Promise<Measured>) {
-  return onStage({ ...conditions, isolates, isAged: true, vars: kept }, async (stage) => {
+function inOldGroup(conditions: Conditions, scene: (stage: World) => Promise<Measured>) {
+  return onStage({ ...conditions, isAged: true, vars: kept }, async (stage) => {
     const puts = Array.from({ length: keys }, (_, at) => ({ put: { key: `k${at}`, value } }));
     await stage.other.request((raft) => raft.batch(puts));
     return await scene(stage);
@@ -77,7 +77,7 @@ function latency(call: "put" | "get", perSecond: number): Figure {
     name: `busy, the median ${call} at ${perSecond} puts a second`,
     unit: "ms",
     measure: (conditions) =>
-      inOldGroup(conditions, 3, async (stage) => {
+      inOldGroup(conditions, async (stage) => {
         const run = (calls: Call, rate: number) => send(stage, calls, rate, rate * seconds * conditions.scale);
         await send(stage, putsOf(stage), perSecond, 2 * perSecond);
         const puts = run(putsOf(stage), perSecond);
@@ -93,7 +93,7 @@ function busyPut(name: string, options: { readonly ttlMs?: number }, watched?: s
     name: `busy, the median put ${name} at 100 puts a second`,
     unit: "ms",
     measure: (conditions) =>
-      inOldGroup(conditions, 3, async (stage) => {
+      inOldGroup(conditions, async (stage) => {
         if (watched !== undefined) {
           stage.worker(0).visit(async (raft) => {
             for await (const message of await raft.watch({ prefix: watched })) void message;
@@ -106,35 +106,18 @@ function busyPut(name: string, options: { readonly ttlMs?: number }, watched?: s
   };
 }
 
-function price(
-  callers: string,
-  { perSecond, isolates }: { readonly perSecond: number; readonly isolates: number },
-  prepare: (stage: World) => Call | Promise<Call> = putsOf,
-): Figure {
-  return {
-    name: `busy, a million puts at ${perSecond} a second from ${callers}`,
-    unit: "$",
-    measure: (conditions) =>
-      inOldGroup(conditions, isolates, async (stage) => {
-        const [put, count] = [await prepare(stage), Math.ceil(2 * keys * conditions.scale)];
-        // The compaction of a put deletes the row that it has replaced. So only after these does the group delete as much as it adds.
-        await send(stage, put, perSecond, keys);
-        const { dollarsPerMillion, requests, rows } = await stage.metered(count, () =>
-          send(stage, put, perSecond, count),
-        );
-        const trace = stage
-          .meters()
-          .map(({ rowsByTable }) =>
-            [...rowsByTable].map(([table, all]) => `${table} ${(all / count).toFixed(2)}`).join(", "),
-          );
-        return {
-          values: [dollarsPerMillion],
-          detail: `each: ${requests.toFixed(1)} requests, ${rows.toFixed(1)} rows`,
-          trace,
-        };
-      }),
-  };
-}
+const tokenPrice: Figure = {
+  name: "busy, a million puts to 1,000 keys at 100 a second, with a named token",
+  unit: "$",
+  measure: (conditions) =>
+    inOldGroup(conditions, async (stage) => {
+      const [put, count] = [await putsWithToken(stage), Math.ceil(2 * keys * conditions.scale)];
+      // The compaction of a put deletes the row that it has replaced. So only after these does the group delete as much as it adds.
+      await send(stage, put, 100, keys);
+      const { dollarsPerMillion, requests, rows } = await stage.metered(count, () => send(stage, put, 100, count));
+      return { values: [dollarsPerMillion], detail: `each: ${requests.toFixed(1)} requests, ${rows.toFixed(1)} rows` };
+    }),
+};
 
 /** A message takes longer for its size. The nearer follower is down, so each commit crosses the leader's longest route. */
 function onLongestRoute(conditions: Conditions, scene: (stage: World) => Promise<Measured>): Promise<Measured> {
@@ -205,12 +188,9 @@ export const figures: readonly Figure[] = [
   { ...busyPut("beside a watch of other keys", {}, "other/"), ...boundsOn([68]) },
   busyPut("of a watched key", {}, "k"),
   { ...busyPut("with a TTL", { ttlMs: 60_000 }), ...boundsOn([68]) },
-  busyPut("among as many expiries", { ttlMs: 1000 }),
+  { ...busyPut("among as many expiries", { ttlMs: 1000 }), ...boundsOn([75]) },
   { ...latency("get", 100), ...boundsOn([60]) },
-  { ...price("3 isolates", { perSecond: 100, isolates: 3 }), ...boundsOn([9], [9]) },
-  price("30 isolates", { perSecond: 100, isolates: 30 }),
-  price("3 isolates with a named token", { perSecond: 100, isolates: 3 }, putsWithToken),
-  price("3 isolates", { perSecond: 10, isolates: 3 }),
+  tokenPrice,
   largeLatency,
   largeRate,
   streamRate,

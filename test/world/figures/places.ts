@@ -1,11 +1,9 @@
-/** The times and prices of `withLock`, `withPermit` and `once`, and the use of their slots in a rush. */
+/** The times of `withLock`, `withPermit` and `once`, and the use of their slots in a rush. */
 
 import { type Hold, holds, rush } from "../coordination/rush.ts";
-import { atRandom, every, type Figure } from "../benchmark/scenes.ts";
+import type { Figure } from "../benchmark/scenes.ts";
 import { onStage, within } from "../stage.ts";
 import type { World } from "../world.ts";
-
-const count = 60;
 
 /** Each time is the median of three calls, because one call may wait for a commit that the group makes by itself. */
 async function timesOf(stage: World, hold: Hold): Promise<Record<"until the work" | "whole", number[]>> {
@@ -25,7 +23,7 @@ async function timesOf(stage: World, hold: Hold): Promise<Record<"until the work
 }
 
 function figuresOf([call, hold]: [string, Hold]): Figure[] {
-  const times = (["until the work", "whole"] as const).map((part, at): Figure => ({
+  return (["until the work", "whole"] as const).map((part, at): Figure => ({
     name: `places, ${call}, ${part}`,
     unit: "ms",
     targetsOn: within(({ read, write, commit }) => (call === "once" ? read : 0) + (at + 1) * (write + commit)),
@@ -35,17 +33,6 @@ function figuresOf([call, hold]: [string, Hold]): Figure[] {
         detail: "",
       })),
   }));
-  const price: Figure = {
-    name: `places, a million of ${call} at 10 a second`,
-    unit: "$",
-    measure: (conditions) =>
-      onStage({ ...conditions, isAged: true }, async (stage) => {
-        const one = (at: number) => stage.worker(at).request((raft) => hold(raft, async () => {}, `n${at}`));
-        const bill = await stage.metered(count, () => every(stage, atRandom(stage, 10), count, one));
-        return { values: [bill.dollarsPerMillion], detail: `${bill.rows.toFixed(1)} rows each` };
-      }),
-  };
-  return [...times, price];
 }
 
 const handOver: Figure = {
