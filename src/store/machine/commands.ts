@@ -105,7 +105,8 @@ export class Commands {
     at: CommandContext,
     maxAnswerBytes: number,
   ): { readonly result: CommandResult; readonly hasEffect: boolean; readonly unread: readonly UnreadItems[] } {
-    const { meta, authors, pastLeases } = this.parts;
+    const { meta, authors, leases, pastLeases } = this.parts;
+    leases.isSharing = supports(at.rules, "leaseRuns");
     pastLeases.isKeeping = supports(at.rules, "pastLeases");
     const next = meta.lastPosition + 1;
     const { result, hasEffect, unread = [] } = this.perform(body, at, maxAnswerBytes);
@@ -198,19 +199,20 @@ export class Commands {
   }
 
   private grant(chosen: LeaseId, wantedTtlMs: number, at: CommandContext): CommandEffect {
-    const { meta, leases, leaseOwners } = this.parts;
+    const { meta, leases } = this.parts;
     const { timeMs } = at;
     const owner = ownerOf(at);
     if (chosen !== noLease && leases.find(chosen) !== undefined) return refused({ reason: "lease_exists" });
     if (meta.leases >= maxLeases) return refused({ reason: "too_many_leases" });
-    const refusal = owner?.quota ? refuseAnother("leases", leaseOwners.count(owner.author), owner.quota) : null;
+    const refusal = owner?.quota ? refuseAnother("leases", leases.countOwnedBy(owner.author), owner.quota) : null;
     if (refusal !== null) return refused(refusal);
     const ttlMs = Math.max(wantedTtlMs, minTtlMs);
     const { id, sequence } =
       chosen === noLease ? leases.nextFreeId(meta.leaseSequence) : { id: chosen, sequence: meta.leaseSequence };
     meta.leaseSequence = sequence;
-    leases.add({ id, ttlMs, expiresAtMs: timeMs + ttlMs, ownKey: null });
-    if (supports(at.rules, "owners")) leaseOwners.add(id, owner?.author ?? noAuthor, meta.revision);
+    const granted = { owner: owner?.author ?? noAuthor, revision: meta.revision };
+    const lease = { id, ttlMs, expiresAtMs: timeMs + ttlMs, ownKey: null };
+    leases.add(lease, supports(at.rules, "owners") ? granted : undefined);
     return { result: { status: "lease", id, ttlMs }, hasEffect: true };
   }
 
@@ -225,8 +227,8 @@ export class Commands {
   }
 
   private isOfOthers(lease: Lease, spared: readonly KeyBounds[], { origin }: CommandContext): boolean {
-    const { leases, leaseOwners } = this.parts;
-    const owner = leaseOwners.of(lease.id);
+    const { leases } = this.parts;
+    const owner = leases.ownerOf(lease.id);
     const isForeign = owner !== noAuthor && owner !== origin?.author;
     return leases.hasKeyInAny(lease, spared) || (isForeign && !leases.hasKeyIn(lease, wholeKeyRange));
   }
@@ -319,7 +321,6 @@ export class Commands {
     if (mayHaveUnwritten && !this.parts.pending.isEmpty) this.parts.pastLeases.keepEnded(lease);
     // The lease of a single key was removed with its key, unless a pending deletion had deleted the key.
     if (lease.ownKey === null || rows === 0) leases.remove(lease);
-    if (lease.ownKey === null) this.parts.leaseOwners.remove(lease.id);
     return rows;
   }
 

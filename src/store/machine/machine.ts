@@ -243,6 +243,7 @@ export class KeyValueMachine implements HostedMachine {
       return result;
     });
     this.parts.rows.write();
+    this.parts.leases.write();
     this.deduplicator.write();
     this.parts.usages.write();
     const versionChange = leaseOwners.version - versionBefore;

@@ -115,10 +115,10 @@ export class Queries {
       case "lease":
         return this.lease(query.id, query.withKeys, budget, nowMs);
       case "leaseOwner":
-        return { status: "leaseOwner", owner: this.parts.leaseOwners.of(query.id) };
+        return { status: "leaseOwner", owner: this.parts.leases.ownerOf(query.id) };
       case "leaseGrant": {
         const isGranted = this.parts.leases.find(query.id)?.ownKey === null;
-        return { status: "leaseGrant", grantRevision: isGranted ? this.parts.leaseOwners.revisionOf(query.id) : null };
+        return { status: "leaseGrant", grantRevision: isGranted ? this.parts.leases.grantRevisionOf(query.id) : null };
       }
       case "renewals": {
         const { meta, leases } = this.parts;

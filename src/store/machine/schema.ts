@@ -67,6 +67,9 @@ export const liveVersion = 32;
 /** Added to the version of the tables permanently, when the lines of a batch first share a row (`KeyRuns`). */
 export const lineRunsVersion = 64;
 
+/** Added to the version of the tables permanently, when a lease first joins a run (`LeaseRuns`). */
+export const leaseRunsVersion = 128;
+
 /** The two tables of the index: for the keys that exist, and for the deleted ones (`KeyTables`). */
 export const keyTables = ["kv_keys", "kv_deleted"] as const;
 /** The tables that only `liveRules` and later rules use. Under earlier rules they are empty. */
@@ -80,7 +83,8 @@ const newestVersion =
   ownersVersion +
   runsVersion +
   liveVersion +
-  lineRunsVersion;
+  lineRunsVersion +
+  leaseRunsVersion;
 
 const columns: Readonly<Record<keyof Meta, string>> = {
   revision: "revision",

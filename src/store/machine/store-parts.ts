@@ -53,8 +53,9 @@ export function openParts(
   const history = new History(rows, pending);
   const index = new KeyIndex(rows, meta, limits, pending);
   const present = new PresentKeys(rows, index);
-  const leases = new Leases(sql, meta, index);
-  const pastLeases = new PastLeases(sql, leases);
+  const leaseOwners = new LeaseOwners(sql);
+  const leases = new Leases(sql, meta, index, leaseOwners);
+  const pastLeases = new PastLeases(sql, leases, history);
   const usages = new Usages(sql, meta, index, limits);
   const authors = new Authors(sql, rows, meta, history, pending);
   const { eraRows, deletedRows } = limits;
@@ -67,7 +68,7 @@ export function openParts(
     index,
     present,
     leases,
-    leaseOwners: new LeaseOwners(sql),
+    leaseOwners,
     pastLeases,
     pastRenewals: new PastRenewals(sql, meta, hasSpace),
     writer,

@@ -7,6 +7,7 @@ import type { Query, QueryAnswer } from "../../../src/store/model/query-model.ts
 import { decodeResult } from "../../../src/store/model/result-codec.ts";
 import type { Sql } from "../../../src/support/sql/sql.ts";
 import type { CommittedCommand, FinishLater } from "../../../src/node/state-machine.ts";
+import { type LeaseRow, leasesIn } from "../../../src/store/machine/lease/lease-runs.ts";
 import { KeyValueMachine, type StoreOptions } from "../../../src/store/machine/machine.ts";
 import { toHex } from "../../node/hex.ts";
 import { content } from "../../support/store-content.ts";
@@ -109,6 +110,12 @@ export class StoreOver {
   /** What is equal on all nodes. */
   state(): string[] {
     return [...content(this.database.sql)];
+  }
+
+  /** The ids of the leases in `kv_leases`, whether they share a row or not. */
+  storedLeases(): string[] {
+    const rows = this.database.sql.exec<LeaseRow>("SELECT * FROM kv_leases").toArray();
+    return rows.flatMap(leasesIn).map(({ id }) => id);
   }
 
   rows(table: string): number {

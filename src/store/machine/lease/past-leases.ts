@@ -8,6 +8,7 @@
 import type { Sql, SqlRow } from "../../../support/sql/sql.ts";
 import { type LeaseId, noLease } from "../../model/model.ts";
 import type { LeaseTerms } from "../../model/query-model.ts";
+import type { History } from "../mvcc/history.ts";
 import type { KeyState } from "../mvcc/key-state.ts";
 import type { Lease, Leases } from "./leases.ts";
 import { pastLeasesVersion } from "../schema.ts";
@@ -28,15 +29,19 @@ const pendingPosition = 0;
  * A row of the history names its lease, but the lease may end with the key, and its id may be used again. So the store
  * keeps its terms when the row is replaced, and until a compaction deletes the row. A renewal has no revision, so these are
  * the terms after the last renewal that the row has seen.
+ *
+ * Most leases in runs are never renewed. Their rows have the terms from the start (`textOf`), so nothing is kept later.
  */
 export class PastLeases {
   /** Whether the rules of the present command keep leases. Earlier rules must write the same rows as releases before 0.3.0. */
   isKeeping = false;
   private readonly sql: Sql;
   private readonly leases: Leases;
+  private readonly history: History;
   private hasRows: boolean;
 
-  constructor(sql: Sql, leases: Leases) {
+  constructor(sql: Sql, leases: Leases, history: History) {
+    this.history = history;
     this.sql = sql;
     this.leases = leases;
     this.hasRows = this.findsRows();
@@ -47,7 +52,14 @@ export class PastLeases {
    * under earlier rules, which did not keep leases.
    */
   of({ position, lease }: KeyState, isReplaced: boolean): LeaseTerms | null {
-    return isReplaced ? this.stored(position, lease) : termsOf(this.leases.find(lease));
+    return isReplaced ? (this.stored(position, lease) ?? this.inRow(position)) : termsOf(this.leases.find(lease));
+  }
+
+  /** What a new row of the history stores as its lease: the id, and possibly the TTL, the age, and 1 for a single key. */
+  textOf(id: LeaseId, timeMs: number): string {
+    const lease = this.leases.unrenewed(id);
+    if (lease === undefined) return id;
+    return `${id} ${lease.ttlMs} ${timeMs + lease.ttlMs - lease.expiresAtMs} ${Number(lease.ownKey !== null)}`;
   }
 
   /**
@@ -60,7 +72,7 @@ export class PastLeases {
 
   /** Stores the terms of a row's lease. Call it before the row is replaced, while the lease still exists. */
   keep(state: KeyState): void {
-    if (this.isKeeping && state.lease !== noLease) this.insert([state.position], state.lease, this.of(state, false));
+    if (this.isKeeping && this.mustKeep(state.lease)) this.insert([state.position], state.lease, this.of(state, false));
   }
 
   /**
@@ -71,7 +83,7 @@ export class PastLeases {
     if (!this.isKeeping) return;
     for (const [lease, sharing] of Map.groupBy(states, (state) => state.lease)) {
       const positions = sharing.map(({ position }) => position);
-      if (lease !== noLease) this.insert(positions, lease, this.ofUnwritten({ lease }));
+      if (this.mustKeep(lease)) this.insert(positions, lease, this.ofUnwritten({ lease }));
     }
   }
 
@@ -91,6 +103,16 @@ export class PastLeases {
     const statement = "DELETE FROM kv_past_leases WHERE position IN (SELECT value FROM json_each(?))";
     this.sql.exec(statement, JSON.stringify(positions));
     this.setHasRows(this.findsRows());
+  }
+
+  private mustKeep(id: LeaseId): boolean {
+    return id !== noLease && this.leases.unrenewed(id) === undefined;
+  }
+
+  private inRow(position: number): LeaseTerms | null {
+    const { lease = "", time_ms: timeMs = 0 } = this.history.leaseAt(position) ?? {};
+    const [, ttlMs, ageMs = 0, isOwn] = lease.split(" ").map(Number);
+    return ttlMs === undefined ? null : { ttlMs, expiresAtMs: timeMs - ageMs + ttlMs, isOwn: isOwn === 1 };
   }
 
   private insert(positions: readonly number[], lease: LeaseId, terms: LeaseTerms | null): void {

@@ -23,7 +23,8 @@ export interface HistoryRow extends Content {
   readonly jump: number;
   readonly createRevision: number;
   readonly version: number;
-  readonly lease: LeaseId;
+  /** The id of the lease, which its terms can follow (`PastLeases.textOf`). */
+  readonly lease: string;
   readonly key: Uint8Array;
 }
 
@@ -70,9 +71,12 @@ export const historyColumns = [
   "value",
 ] as const;
 
+/** The lease id of a row `r`. */
+const leaseId = "CAST(CAST(r.lease AS INTEGER) AS TEXT)";
+
 /** The columns of a `KeyStateRow`, of a table named `r`. */
 export const stateColumns = `r.key AS key, r.position AS position, r.jump AS jump, r.create_revision AS create_revision,
-  r.revision AS mod_revision, r.version AS version, r.lease AS lease, length(r.value) AS value_bytes`;
+  r.revision AS mod_revision, r.version AS version, ${leaseId} AS lease, length(r.value) AS value_bytes`;
 
 /** From each position, follows the key's rows back to the newest one that is not after the revision. */
 const stateAtStatement = `WITH RECURSIVE walk (origin, position) AS (
@@ -96,7 +100,7 @@ const changesOfRange = changesStatement("AND r.key >= ? AND r.key < ?");
 /** With the cross join, SQLite reads the rows in the order of the positions. */
 const packedStatement = (
   bytes: string,
-): string => `SELECT json_group_array(json_array(r.create_revision, r.revision, r.version, r.lease,
+): string => `SELECT json_group_array(json_array(r.create_revision, r.revision, r.version, ${leaseId},
     length(r.key), length(r.value), r.content_type, r.metadata)) AS facts,
     CAST(group_concat(${bytes}, '') AS BLOB) AS bytes
   FROM json_each(?) AS e CROSS JOIN kv_revisions AS r ON r.position = e.value`;
@@ -221,6 +225,12 @@ export class History {
       position = block.lastPosition;
     }
     return found;
+  }
+
+  /** The lease of a row as it is stored, and the row's time. */
+  leaseAt(position: number): { readonly lease: string; readonly time_ms: number } | undefined {
+    const statement = "SELECT lease, time_ms FROM kv_revisions WHERE position = ?";
+    return this.sql.exec<{ lease: string; time_ms: number }>(statement, position).toArray()[0];
   }
 
   /** Whether a written row after a position follows an earlier row of its key. */

@@ -104,7 +104,7 @@ export class StoreWriter {
       jump,
       createRevision,
       version,
-      lease,
+      lease: this.pastLeases.textOf(lease, timeMs),
       key: keyBytes,
       contentType,
       metadata,

@@ -65,7 +65,7 @@ describe("an idempotency key", () => {
     expect(reasonOf(store.run({ kind: "leaseRevoke", id: "7" }, 0, idempotency("l")))).toBe("lease_not_found");
     const granted = store.run({ kind: "leaseGrant", id: "0", ttlMs: 5000 }, 0, idempotency("l"));
     expect(store.run({ kind: "leaseGrant", id: "0", ttlMs: 5000 }, 0, idempotency("l"))).toEqual(granted);
-    expect(store.rows("kv_leases")).toBe(1);
+    expect(store.storedLeases().length).toBe(1);
   });
 
   test("expires after its window in log time, to the millisecond", () => {

@@ -62,7 +62,11 @@ describe("a lease", () => {
     expect(store.run(timer, 1)).toEqual({ status: "timer", revision: 3 });
     expect(lines(store)).toEqual(["c=1@2"]);
     expect(statusOf(store, "7")).toBe(null);
-    expect([store.rows("kv_leases"), store.rows("kv_lease_keys"), store.machine.nextTimerMs()]).toEqual([0, 0, null]);
+    expect([store.storedLeases().length, store.rows("kv_lease_keys"), store.machine.nextTimerMs()]).toEqual([
+      0,
+      0,
+      null,
+    ]);
   });
 
   test("is renewed by a keep-alive, and lives until a timer command ends it", () => {
@@ -154,14 +158,14 @@ describe("a key with a time to live", () => {
     // The lease belongs to this key alone, so it is not in the list of granted leases.
     expect(store.query({ kind: "leases" })).toMatchObject({ ids: [] });
     store.run(timer, 3000);
-    expect([lines(store), store.rows("kv_leases")]).toEqual([["b=1@2"], 1]);
+    expect([lines(store), store.storedLeases().length]).toEqual([["b=1@2"], 1]);
   });
 
   test("loses its lease when it is put again or deleted", () => {
     const store = new TestStore();
     store.run(txn([put("a", "1", { ttlMs: 3000 }), put("b", "1", { ttlMs: 3000 }), put("c", "1", { ttlMs: 3000 })]));
     store.run(txn([put("a", "2"), remove("b"), put("c", "2", { ttlMs: 9000 })]));
-    expect(store.rows("kv_leases")).toBe(1);
+    expect(store.storedLeases().length).toBe(1);
     store.run(timer, 3000);
     expect(lines(store)).toEqual(["a=2@3", "c=2@3"]);
   });
@@ -176,7 +180,7 @@ describe("a key with a time to live", () => {
     store.run({ kind: "leaseKeepAlive", ids: [firstPicked] });
     expect(statusOf(store, firstPicked)).toEqual([3000, 3000, "a"]);
     expect(reasonOf(store.run({ kind: "leaseRevoke", id: firstPicked }))).toBe("revoked");
-    expect([lines(store), store.rows("kv_leases")]).toEqual([[], 0]);
+    expect([lines(store), store.storedLeases().length]).toEqual([[], 0]);
   });
 });
 

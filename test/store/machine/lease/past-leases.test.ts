@@ -5,7 +5,7 @@ import { decodeCommand } from "../../../../src/store/model/command-codec.ts";
 import type { CommandBody } from "../../../../src/store/model/model.ts";
 import type { LeaseTerms } from "../../../../src/store/model/query-model.ts";
 import { exactRules } from "../../../../src/store/model/rules.ts";
-import { liveVersion, schemaVersion } from "../../../../src/store/machine/schema.ts";
+import { leaseRunsVersion, liveVersion, schemaVersion } from "../../../../src/store/machine/schema.ts";
 import { TestStore, tinyIndex } from "../harness.ts";
 import { bytes, onward, put, remove, txn } from "../requests.ts";
 
@@ -52,7 +52,7 @@ test.each<[string, readonly CommandBody[]]>([
   settle(store);
   expect(store.rows("kv_past_leases")).toBe(0);
   expect(store.sql.exec("SELECT schema_version AS version FROM kv_meta").toArray()).toEqual([
-    { version: schemaVersion + liveVersion },
+    { version: schemaVersion + liveVersion + leaseRunsVersion },
   ]);
 });
 

@@ -9,11 +9,7 @@ test("the TTL of a plain key counts once it was renewed", () => {
   const store = new TestStore();
   store.run(txn([put("a", "", { ttlMs: 5000 })]));
   expect(store.machine.needsRenewalBy(store.nowMs + 5000)).toBe(false);
-  const ids = store.sql
-    .exec<{ id: string }>("SELECT id FROM kv_leases")
-    .toArray()
-    .map(({ id }) => id);
-  store.run({ kind: "leaseKeepAlive", ids }, 1000);
+  store.run({ kind: "leaseKeepAlive", ids: store.storedLeases() }, 1000);
   expect([4999, 5000].map((ms) => store.machine.needsRenewalBy(store.nowMs + ms))).toEqual([false, true]);
 });
 

@@ -98,7 +98,7 @@ describe("a large deletion", () => {
     store.run({ kind: "timer" }, 10_000);
     finish(store);
     expect(store.query({ kind: "lease", id, withKeys: true })).toMatchObject({ keys: [expect.anything()] });
-    expect(store.rows("kv_leases")).toBe(1);
+    expect(store.storedLeases().length).toBe(1);
   });
 
   test("reaches watches at once, in the order of the keys", () => {
