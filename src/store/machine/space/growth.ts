@@ -293,7 +293,7 @@ function ownerBytes(origin: Command["origin"]): number {
   return origin === undefined ? 0 : 2 * indexRowBytes(new TextEncoder().encode(origin.author).length);
 }
 
-/** @param indexes how many rows it adds for the key and its lease */
+/** @param indexes how many rows it adds for the key and its lease. A lease in a run takes less, with its terms in the history */
 function bytesOfPut(keyBytes: number, content: Content, indexes: number): number {
   const detailBytes = detailBytesOf(content);
   const row = tableRowBytes(keyBytes + valueBytesOf(content) + detailBytes);

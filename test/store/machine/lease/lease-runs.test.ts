@@ -3,6 +3,7 @@
 import { expect, test } from "vitest";
 import { SqlSnapshots } from "../../../../src/node/snapshot/sql-snapshots.ts";
 import { simpleConfiguration } from "../../../../src/raft/configuration.ts";
+import { encodeCommand } from "../../../../src/store/model/command-codec.ts";
 import type { Command, CommandBody, CommandResult, LeaseId } from "../../../../src/store/model/model.ts";
 import type { Query, RenewedLease } from "../../../../src/store/model/query-model.ts";
 import { leanRules, writtenRules } from "../../../../src/store/model/rules.ts";
@@ -201,6 +202,22 @@ test("a quota counts the leases of its author in a run and in rows", () => {
   const command: Command = { body: { kind: "leaseGrant", id: "0", ttlMs: 5000 }, idempotency: null, origin };
   const results = store.apply(Array.from({ length: 101 }, () => ({ command, timeMs: store.nowMs })));
   expect(results.findIndex(({ status }) => status === "refused")).toBe(100);
+});
+
+test.each([10, 44, 200])("TTLs of keys with %i bytes take no more space than the leader expects", (length) => {
+  const store = Object.assign(new TestStore(), { rules: leanRules });
+  const size = (): number => 4096 * Number(store.sql.exec("PRAGMA page_count").toArray()[0]!["page_count"]);
+  let expected = size();
+  for (let first = 0; first < 1000; first += 100) {
+    const body = txn(
+      Array.from({ length: 100 }, (_, at) => put(`${first + at}`.padEnd(length, "-"), "", { ttlMs: 9e9 })),
+    );
+    const view = { rules: leanRules, timeMs: store.nowMs };
+    expected += store.machine.addedBytes(encodeCommand({ body, idempotency: null }), true, view);
+    store.run(body);
+  }
+  store.sql.transaction(() => store.machine.trimCache(0));
+  expect(size()).toBeLessThan(expected);
 });
 
 const grant = (id: LeaseId): CommandBody => ({ kind: "leaseGrant", id, ttlMs: 60_000 });
