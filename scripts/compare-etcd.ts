@@ -3,6 +3,7 @@
 import { parseArgs } from "node:util";
 import { provideWorkerdModules } from "../test/fuzz/workerd-modules.ts";
 import { hint, isInstalled, startEtcd } from "../test/store/etcd/compare/etcd-server.ts";
+import { useNextFormats } from "./lib/next-formats.ts";
 import { formatTally, skippedExitCode } from "./lib/tally.ts";
 
 provideWorkerdModules();
@@ -14,16 +15,19 @@ const { values } = parseArgs({
     seed: { type: "string", default: "1" },
     seeds: { type: "string" },
     calls: { type: "string", default: "1000" },
+    next: { type: "boolean", default: false },
     help: { type: "boolean", default: false },
   },
 });
 
+if (values.next) useNextFormats();
 if (values.help) {
-  console.log(`npm run compare:etcd -- [--minutes M] [--seed S] [--seeds N] [--calls C]
+  console.log(`npm run compare:etcd -- [--minutes M] [--seed S] [--seeds N] [--calls C] [--next]
   --minutes  the time limit (5)
   --seed     the first seed (1)
   --seeds    the number of seeds, each with a new etcd (as many as the time allows)
-  --calls    the number of calls for each seed (1000)`);
+  --calls    the number of calls for each seed (1000)
+  --next     write the stored forms of the next release`);
 } else if (isInstalled) {
   process.exit((await run()) ? 0 : 1);
 } else {

@@ -1,7 +1,8 @@
 /**
  * `npm run conformance:api [URL]`: compares the API with recorded responses of etcd's JSON gateway.
  *
- * With `--record` it starts a real etcd instead, and records its responses anew.
+ * With `--record` it starts a real etcd instead, and records its responses anew. With `--next` its own cluster writes the
+ * stored forms of the next release.
  */
 
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
@@ -14,12 +15,15 @@ import type { Variables } from "../test/conformance/expectation.ts";
 import { hint, isInstalled, startEtcd } from "../test/store/etcd/compare/etcd-server.ts";
 import { projectPath } from "./lib/deployment.ts";
 import { startLocalCluster } from "./lib/local-cluster.ts";
+import { useNextFormats } from "./lib/next-formats.ts";
 import { formatTally } from "./lib/tally.ts";
 
 /** The first line has etcd's version, and each further line one response. */
 const file = join(projectPath, "test/conformance/etcd-responses.ndjson");
-const { values, positionals } = parseArgs({ options: { record: { type: "boolean" } }, allowPositionals: true });
+const options = { record: { type: "boolean" }, next: { type: "boolean" } } as const;
+const { values, positionals } = parseArgs({ options, allowPositionals: true });
 
+if (values.next === true) useNextFormats();
 if (values.record === true) {
   await recordAll();
 } else {

@@ -10,6 +10,7 @@ import { speedSuite } from "./grpc-conformance/speed.ts";
 import { Stage } from "./grpc-conformance/stage.ts";
 import type { Check, Suite } from "./grpc-conformance/suite.ts";
 import { projectPath } from "./lib/deployment.ts";
+import { useNextFormats } from "./lib/next-formats.ts";
 import { formatTally, skippedExitCode } from "./lib/tally.ts";
 
 const usage = `npm run conformance:grpc -- [etcd3] [etcdctl] [outage] [kube-apiserver] [kube-controller-manager] [options]
@@ -18,6 +19,7 @@ const usage = `npm run conformance:grpc -- [etcd3] [etcdctl] [outage] [kube-apis
 
   --network       follow the rules of Cloudflare's network, as npm start -- --network does
   --restored      first restore keys of another group, which raises the revisions to 16 digits
+  --next          write the stored forms of the next release
   --speed         measure the proxy beside the JSON API and etcd instead; takes a quiet machine
   --raftctl FILE  the program under test (dist/raftctl.cjs)
 
@@ -38,6 +40,7 @@ const { values, positionals } = parseArgs({
     restored: { type: "boolean", default: false },
     speed: { type: "boolean", default: false },
     raftctl: { type: "string", default: resolve(projectPath, "dist/raftctl.cjs") },
+    next: { type: "boolean", default: false },
     help: { type: "boolean", default: false },
   },
 });
@@ -46,6 +49,7 @@ if (values.help || positionals.some((name) => values.speed || !Object.hasOwn(sui
   process.exit(values.help ? 0 : 2);
 }
 
+if (values.next) useNextFormats();
 for (const signal of ["SIGINT", "SIGTERM", "SIGHUP"] as const) process.once(signal, () => process.exit(1));
 const tally = { passed: 0, failed: 0 };
 const named = Object.entries(suites).filter(([name]) => positionals.length === 0 || positionals.includes(name));

@@ -2,6 +2,7 @@
 
 import { parseArgs } from "node:util";
 import { provideWorkerdModules } from "../test/fuzz/workerd-modules.ts";
+import { useNextFormats } from "./lib/next-formats.ts";
 
 const usage = `npm run simulate:system -- [--seed N] [--seeds N] [--minutes N] [--plot "STEP …"] [--trace]
   --seed     the first seed; default 1
@@ -10,6 +11,7 @@ const usage = `npm run simulate:system -- [--seed N] [--seeds N] [--minutes N] [
   --plot     with --seed: these steps instead of the seed's own
   --network  run every seed under the rules of Cloudflare's network; default: about one in three
   --trace    print each event
+  --next     write the stored forms of the next release
   --known    repeat the runs that have broken a promise before
   --mechanisms  count what each mechanism for load with this text in its name saves; "" for all`;
 
@@ -21,12 +23,14 @@ const { values } = parseArgs({
     plot: { type: "string" },
     trace: { type: "boolean", default: false },
     network: { type: "boolean", default: false },
+    next: { type: "boolean", default: false },
     known: { type: "boolean", default: false },
     mechanisms: { type: "string" },
     help: { type: "boolean", default: false },
   },
 });
 
+if (values.next) useNextFormats();
 // Not before, because these modules import what only workerd has.
 provideWorkerdModules();
 const { playKnown, search } = await import("../test/system/search.ts");

@@ -9,13 +9,15 @@ import { runSeed, type RunOptions } from "../test/sim/run-seed.ts";
 import { searching } from "../test/sim/search/searched-world.ts";
 import { simplificationNames, simplifying } from "../test/sim/simplify.ts";
 import { formatLine, Trace } from "../test/sim/trace.ts";
+import { useNextFormats } from "./lib/next-formats.ts";
 
-const usage = `npm run simulate -- [--seeds N] [--minutes M] [--seed N] [--search] [--trace] [--without NAME,…] [--mutant TEXT]
+const usage = `npm run simulate -- [--seeds N] [--minutes M] [--seed N] [--search] [--trace] [--next] [--without NAME,…] [--mutant TEXT]
   --seeds    stop after this many seeds
   --minutes  stop after so many minutes; without --seeds and --minutes: 1
   --seed     the first seed; without --seeds and --minutes the only one
   --search   look for bugs that need many steps: few kinds of faults, priorities between nodes, and quiet times
   --trace    print all events of a single seed
+  --next     write the stored forms of the next release
   --without  leave parts out of each world: ${simplificationNames.join(", ")}
   --mutant   install the first mutant with this text in its name`;
 
@@ -54,12 +56,14 @@ function readRequest(): Request | null {
         seed: { type: "string" },
         search: { type: "boolean", default: false },
         trace: { type: "boolean", default: false },
+        next: { type: "boolean", default: false },
         without: { type: "string", default: "" },
         mutant: { type: "string" },
         help: { type: "boolean", default: false },
       },
     });
     if (values.help) return null;
+    if (values.next) useNextFormats();
     const without = values.without.split(",").filter((name) => name !== "");
     const unknown = without.find((name) => !simplificationNames.includes(name));
     if (unknown !== undefined) throw new Error(`unknown part for --without: ${unknown}`);

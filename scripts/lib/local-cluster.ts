@@ -5,6 +5,7 @@ import type { LocalWorker } from "../../src/tools/local/local-worker.ts";
 import type { Project } from "../../src/tools/local/project.ts";
 import { consoleName, consoleWorker } from "./console.ts";
 import { readDeployment } from "./deployment.ts";
+import { withOwnFormats } from "./next-formats.ts";
 
 export type { LocalCluster };
 
@@ -30,7 +31,7 @@ export async function readOwnProject(options: Omit<LocalClusterOptions, keyof Cl
   const { name, compatibilityDate, compatibilityFlags, members, listedVariables } = readDeployment();
   const worker: LocalWorker = {
     name,
-    entry,
+    entry: withOwnFormats(entry),
     compatibilityDate,
     compatibilityFlags,
     objects: { RAFT_NODE: "KeyValueNode", ...options.objects },

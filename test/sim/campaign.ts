@@ -1,5 +1,6 @@
 /** Runs many seeds, adds up their results, and reports a failure. */
 
+import { writesNextFormats } from "../../src/support/bytes/next-formats.ts";
 import { runSeed, type RunOptions, type RunResult } from "./run-seed.ts";
 import { faultKinds, type Settings } from "./settings.ts";
 import { simplify, simplifying } from "./simplify.ts";
@@ -71,7 +72,8 @@ export interface Circumstances {
 
 export function replayLine(seed: number, { without = [], search = false, mutant }: Circumstances = {}): string {
   const left = without.length === 0 ? "" : ` --without ${without.join(",")}`;
-  return `npm run simulate -- --seed ${seed}${search ? " --search" : ""}${left}${mutant === undefined ? "" : ` --mutant "${mutant}"`} --trace`;
+  const next = writesNextFormats() ? " --next" : "";
+  return `npm run simulate -- --seed ${seed}${next}${search ? " --search" : ""}${left}${mutant === undefined ? "" : ` --mutant "${mutant}"`} --trace`;
 }
 
 /**

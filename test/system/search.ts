@@ -1,5 +1,6 @@
 /** Runs one seed after another until a promise is broken, and prints the failure. */
 
+import { writesNextFormats } from "../../src/support/bytes/next-formats.ts";
 import { Breach } from "./breach.ts";
 import { knownSeeds } from "./known-seeds.ts";
 import type { Mutant } from "./mutants.ts";
@@ -78,6 +79,6 @@ const longestShrinkMs = 30_000;
 function describeFailure({ seed, plot, failure }: RunResult): string {
   return [
     failure?.message,
-    `replay: npm run simulate:system -- --seed ${seed} --plot "${formatPlot(plot)}" --trace`,
+    `replay: npm run simulate:system -- --seed ${seed}${writesNextFormats() ? " --next" : ""} --plot "${formatPlot(plot)}" --trace`,
   ].join("\n");
 }
