@@ -13,7 +13,7 @@ import { readLease, writeLease } from "../../model/codec.ts";
 import { bytesFromLatin1, type KeyText, latin1FromBytes } from "../../model/key-text.ts";
 import type { LeaseId } from "../../model/model.ts";
 import { leaseRunsVersion } from "../schema.ts";
-import type { Lease } from "./leases.ts";
+import type { Lease } from "./lease.ts";
 
 export interface Grant {
   readonly owner: string;

@@ -24,16 +24,9 @@ import {
   wholeKeyRange,
 } from "../../model/key-text.ts";
 import type { Meta } from "../schema.ts";
+import type { Lease } from "./lease.ts";
 import type { LeaseOwners } from "./lease-owners.ts";
 import { type Grant, leaseColumns, type LeaseRow, LeaseRuns, leasesIn, maxRunKeyBytes, runMark } from "./lease-runs.ts";
-
-export interface Lease {
-  readonly id: LeaseId;
-  readonly ttlMs: number;
-  readonly expiresAtMs: number;
-  /** The only key of a lease that a put created: the lease ends with the key. Null for a granted lease. */
-  readonly ownKey: KeyText | null;
-}
 
 /** Shorter leases are extended to this, so that clients can keep them alive. */
 export const minTtlMs = 1000;

@@ -10,7 +10,8 @@ import { type LeaseId, noLease } from "../../model/model.ts";
 import type { LeaseTerms } from "../../model/query-model.ts";
 import type { History } from "../mvcc/history.ts";
 import type { KeyState } from "../mvcc/key-state.ts";
-import type { Lease, Leases } from "./leases.ts";
+import type { Lease } from "./lease.ts";
+import type { Leases } from "./leases.ts";
 import { pastLeasesVersion } from "../schema.ts";
 
 interface TermsRow extends SqlRow {

@@ -10,7 +10,7 @@ import type { Sql } from "../../../support/sql/sql.ts";
 import type { LeaseId } from "../../model/model.ts";
 import type { LeaseTerms } from "../../model/query-model.ts";
 import type { Meta } from "../schema.ts";
-import type { Lease } from "./leases.ts";
+import type { Lease } from "./lease.ts";
 
 /** A renewal that adds less gets no row, so frequent ones cost nothing. A past TTL can be this much too long. */
 const minGainMs = 10_000;

@@ -8,7 +8,7 @@
 
 import { isWaiterKey } from "../../model/waiter-id.ts";
 import type { StoreParts } from "../store-parts.ts";
-import type { Lease } from "./leases.ts";
+import type { Lease } from "./lease.ts";
 
 /**
  * The most leases that are checked. If this many end soon, the group stays active: the lease of a lock may come after

@@ -34,7 +34,7 @@ import { rowFrameBytes } from "../mvcc/history.ts";
 import { itemFrameBytes } from "../mvcc/items.ts";
 import { type Content, exists, valueBytesOf } from "../mvcc/key-state.ts";
 import { wholeKeyRange } from "../../model/key-text.ts";
-import type { Lease } from "../lease/leases.ts";
+import type { Lease } from "../lease/lease.ts";
 import { statesOf } from "../read/range.ts";
 import { planLimit } from "../rate-limits.ts";
 import type { StoreParts } from "../store-parts.ts";

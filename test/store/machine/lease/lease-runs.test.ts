@@ -73,7 +73,7 @@ class LeaseLog {
       () => many(6, () => txn([put(key(), "", random.pick([{}, { ignoreLease: true }]))])),
       () => [txn([{ ...increment(`n${random.below(3)}`, "1"), limits: { ttlMs: 3000, min: "0", max: "99" } }])],
       () => many(4, () => txn([remove(key())])),
-      () => [txn([remove(...random.pick([["a/", "a0"] as const, ["b/1", "b/4"] as const]))])],
+      () => [txn([random.pick([remove("a/", "a0"), remove("b/1", "b/4")])])],
       () => many(4, () => ({ kind: "leaseRevoke", id: this.lease() })),
       () => [{ kind: "leaseRevoke", id: this.lease(), spared: [[bytes("b"), bytes("c")]] }],
       () => [{ kind: "leaseKeepAlive", ids: many(8, () => this.lease()) }],
