@@ -96,7 +96,7 @@ export class LeaseRuns {
   }
 
   add(lease: Lease, grant: Grant | null): void {
-    if (lease.ownKey !== null) this.makeRoom(lease.id, lease.ownKey);
+    if (lease.ownKey !== null) this.splitFirstRun(lease.id, lease.ownKey);
     this.firstRun.leases.set(lease.id, { ...lease, isRenewed: false, grant });
     this.changed.add(this.firstRun);
   }
@@ -158,7 +158,7 @@ export class LeaseRuns {
   }
 
   /** Moves the single-key leases out of the first run, if this one does not fit to them. */
-  private makeRoom(id: LeaseId, key: KeyText): void {
+  private splitFirstRun(id: LeaseId, key: KeyText): void {
     const { leases } = this.firstRun;
     const own = [...leases.values()].filter(({ grant }) => grant === null);
     const last = own.reduce((greatest, lease) => (lease.id > greatest ? lease.id : greatest), "");
