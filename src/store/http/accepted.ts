@@ -76,7 +76,7 @@ export const apiNames = {
   limit: { name: [], action: [], max: ["max"], windowMs: ["window"], cost: ["cost"], sliding: ["sliding"] },
   compact: { revision: ["revision"] },
   leaseGrant: { ttlMs: ["ttl"], id: ["id"] },
-  leaseRevoke: { id: [], spared: [] },
+  leaseRevoke: { id: [], spared: [], "holder.key": [], "holder.createRevision": [] },
   leaseKeepAlive: { ids: [] },
   sessionOpen: { ttlMs: ["ttl"] },
   trimSessions: { ids: [], upTo: [] },

@@ -32,7 +32,7 @@ import { sessionId } from "../model/session-id.ts";
 import { noAuthor } from "./mvcc/authors.ts";
 import type { HistoryCompaction } from "./mvcc/compaction.ts";
 import type { CommandContext, Deduplicator } from "./idempotency/deduplicator.ts";
-import { wholeKeyRange } from "../model/key-text.ts";
+import { latin1FromBytes, wholeKeyRange } from "../model/key-text.ts";
 import type { Lease } from "./lease/lease.ts";
 import { minTtlMs } from "./lease/leases.ts";
 import { refuseAnother, refuseQuota } from "./space/quota.ts";
@@ -144,7 +144,7 @@ export class Commands {
       case "leaseGrant":
         return this.grant(body.id, body.ttlMs, at);
       case "leaseRevoke":
-        return this.revoke(body.id, body.spared, at);
+        return this.revoke(body, at);
       case "leaseKeepAlive":
         return this.keepAlive(body.ids, at);
       case "waiter":
@@ -217,14 +217,17 @@ export class Commands {
     return { result: { status: "lease", id, ttlMs }, hasEffect: true };
   }
 
-  private revoke(id: LeaseId, spared: readonly KeyBounds[] | undefined, at: CommandContext): CommandEffect {
+  private revoke({ id, spared, holder }: CommandBody & { kind: "leaseRevoke" }, at: CommandContext): CommandEffect {
     const lease = this.parts.leases.find(id);
     if (lease === undefined) return refused({ reason: "lease_not_found" });
     if (spared !== undefined && this.isOfOthers(lease, spared, at)) return refused({ reason: "lease_of_others" });
     const isBacklogFull = supports(at.rules, "deletionSteps") && this.parts.pending.count >= maxDeletionsAtRevocation;
     if (isBacklogFull && this.keyBytesOf(lease) > maxDeletedKeyBytes) return refused({ reason: "too_many_keys" });
+    const check = holder && {
+      wasHeld: this.parts.index.get(latin1FromBytes(holder.key))?.createRevision === holder.createRevision,
+    };
     this.end(lease, at);
-    return { result: { status: "revoked" }, hasEffect: true };
+    return { result: { status: "revoked", ...check }, hasEffect: true };
   }
 
   private isOfOthers(lease: Lease, spared: readonly KeyBounds[], { origin }: CommandContext): boolean {

@@ -94,7 +94,12 @@ export const fieldsByKind: { readonly [Part in CommandBody | Operation as Part["
   },
   compact: { kind: original, revision: original },
   leaseGrant: { kind: original, id: original, ttlMs: original },
-  leaseRevoke: { kind: original, id: original, spared: "owners" },
+  leaseRevoke: {
+    kind: original,
+    id: original,
+    spared: "owners",
+    holder: ["checkedRevocations", { key: original, createRevision: original }],
+  },
   leaseKeepAlive: { kind: original, ids: original },
   timer: { kind: original, graceMs: "leaseGrace" },
   sessionOpen: { kind: original, ttlMs: original },

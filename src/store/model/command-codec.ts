@@ -14,6 +14,7 @@ import {
   operationBytes,
   readBound,
   readInteger,
+  readKey,
   readKeyBounds,
   readLease,
   readOperation,
@@ -57,6 +58,7 @@ const kinds = [
   ...(["operation", "txn", "compact", "leaseGrant", "leaseRevoke", "leaseKeepAlive"] as const),
   ...(["timer", "sessionOpen", "trimIdempotency", "trimSessions", "reclaim", "raise"] as const),
   ...(["timerWithGrace", "sparingRevoke", "waiter", "limit", "stopConversion", "expireIdempotency"] as const),
+  ...(["checkedRevoke"] as const),
 ];
 const waiterActions = ["leave", "renew", "renewOwn", "addMargin", "dropMargin", "giveUp"] as const;
 const limitActions = ["take", "refund"] as const;
@@ -139,6 +141,7 @@ export function isEncodedLine(command: Uint8Array): boolean {
 
 function kindOf(body: CommandBody): Kind {
   if (body.kind === "timer" && body.graceMs !== undefined) return "timerWithGrace";
+  if (body.kind === "leaseRevoke" && body.holder !== undefined) return "checkedRevoke";
   if (body.kind === "leaseRevoke" && body.spared !== undefined) return "sparingRevoke";
   return body.kind === "txn" && isSingle(body) ? "operation" : body.kind;
 }
@@ -177,6 +180,12 @@ function writeBody(writer: ByteWriter, body: CommandBody): void {
       break;
     case "leaseRevoke":
       writeLease(writer, body.id);
+      if (body.holder !== undefined) {
+        writer
+          .bytes(body.holder.key)
+          .u53(body.holder.createRevision)
+          .flag(body.spared !== undefined);
+      }
       if (body.spared !== undefined) writeKeyBounds(writer, body.spared);
       break;
     case "leaseKeepAlive":
@@ -255,6 +264,10 @@ function readBody(reader: ByteReader, kind: Kind): CommandBody {
       return { kind, id: readLease(reader) };
     case "sparingRevoke":
       return { kind: "leaseRevoke", id: readLease(reader), spared: readKeyBounds(reader) };
+    case "checkedRevoke": {
+      const [id, holder] = [readLease(reader), { key: readKey(reader), createRevision: reader.u53() }];
+      return { kind: "leaseRevoke", id, holder, ...(reader.flag() && { spared: readKeyBounds(reader) }) };
+    }
     case "leaseKeepAlive":
       return { kind, ids: reader.list(readLease) };
     case "waiter": {

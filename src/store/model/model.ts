@@ -156,6 +156,12 @@ export const fingerprintBytes = 32;
 /** A range of keys. Its end is exclusive. */
 export type KeyBounds = readonly [from: Uint8Array, to: Uint8Array];
 
+/** The key of a lock's holder, and its fencing token. */
+export interface LeaseHolder {
+  readonly key: Uint8Array;
+  readonly createRevision: number;
+}
+
 /**
  * Acts on a waiter. The span is the queue, and `createRevision` identifies the key. Unless exactly one key of the span
  * was created at that revision, the command is refused as `key_not_found`.
@@ -215,9 +221,15 @@ export type CommandBody =
   | { readonly kind: "leaseGrant"; readonly id: LeaseId; readonly ttlMs: number }
   /**
    * Revokes a lease and deletes its keys at one revision. A caller that may write only some keys names all others as `spared`:
-   * between the check of its rights and the commit, the id can pass to another lease.
+   * between the check of its rights and the commit, the id can pass to another lease. With a `holder`, the result says
+   * whether that key still existed with that revision of its creation.
    */
-  | { readonly kind: "leaseRevoke"; readonly id: LeaseId; readonly spared?: readonly KeyBounds[] }
+  | {
+      readonly kind: "leaseRevoke";
+      readonly id: LeaseId;
+      readonly spared?: readonly KeyBounds[];
+      readonly holder?: LeaseHolder;
+    }
   | { readonly kind: "leaseKeepAlive"; readonly ids: readonly LeaseId[] }
   /** Expires due leases and sessions, and continues the compaction. Only leaders propose it. A lease is due `graceMs` after its end. */
   | { readonly kind: "timer"; readonly graceMs?: number }
@@ -341,7 +353,7 @@ export type CommandResult =
   | { readonly status: "txn"; readonly revision: number; readonly txn: TxnResult }
   | { readonly status: "compacted"; readonly revision: number }
   | { readonly status: "lease"; readonly revision: number; readonly id: LeaseId; readonly ttlMs: number }
-  | { readonly status: "revoked"; readonly revision: number }
+  | { readonly status: "revoked"; readonly revision: number; readonly wasHeld?: boolean }
   /** In the order of the ids. Null for an unknown lease. */
   | { readonly status: "keptAlive"; readonly revision: number; readonly ttlsMs: readonly (number | null)[] }
   /** `ahead` keys of the span were created earlier. `ttlMs` is 0 after a deletion. */

@@ -32,6 +32,7 @@ import {
   type TxnResult,
 } from "./model.ts";
 
+/** `checked` is a revocation with `wasHeld`. */
 const statuses = [
   "txn",
   "compacted",
@@ -43,7 +44,8 @@ const statuses = [
   "refused",
   "waiter",
   "limit",
-] as const satisfies readonly CommandResult["status"][];
+  "checked",
+] as const satisfies readonly (CommandResult["status"] | "checked")[];
 const kinds = ["put", "delete", "range", "increment", "txn"] as const satisfies readonly OperationResult["kind"][];
 const putHas = { created: 1, lease: 2, previous: 4 } as const;
 /** The size of an operation's result without items, at most. */
@@ -51,7 +53,8 @@ const resultFrameBytes = 48;
 
 export function encodeResult(result: CommandResult): Uint8Array<ArrayBuffer> {
   const capacity = result.status === "txn" ? result.txn.results.reduce((sum, one) => sum + resultBytes(one), 16) : 64;
-  const writer = new ByteWriter(capacity).u8(formatVersion).u8(statuses.indexOf(result.status)).u53(result.revision);
+  const status = result.status === "revoked" && result.wasHeld !== undefined ? "checked" : result.status;
+  const writer = new ByteWriter(capacity).u8(formatVersion).u8(statuses.indexOf(status)).u53(result.revision);
   switch (result.status) {
     case "txn":
       writeTxnResult(writer, result.txn);
@@ -74,8 +77,10 @@ export function encodeResult(result: CommandResult): Uint8Array<ArrayBuffer> {
     case "refused":
       writeRefusal(writer, result.refusal);
       break;
-    case "compacted":
     case "revoked":
+      if (result.wasHeld !== undefined) writer.flag(result.wasHeld);
+      break;
+    case "compacted":
     case "timer":
       break;
   }
@@ -124,6 +129,8 @@ function readResult(reader: ByteReader): CommandResult {
       return { status, revision, id: reader.text() };
     case "refused":
       return { status, revision, refusal: readRefusal(reader) };
+    case "checked":
+      return { status: "revoked", revision, wasHeld: reader.flag() };
     case "compacted":
     case "revoked":
     case "timer":

@@ -14,6 +14,7 @@ import {
   type CommandBody,
   type CommandResult,
   type Compare,
+  type LeaseHolder,
   type DeleteOperation,
   type IncrementOperation,
   type LeaseId,
@@ -29,6 +30,7 @@ import { conditional, keyHas, onlyReads, returnsMany } from "../model/operations
 import { decodeResult } from "../model/result-codec.ts";
 import { shownTxn } from "../model/shown-results.ts";
 import type { Consistency, ReadBounds } from "../../node/protocol/calls.ts";
+import { writesNextFormats } from "../../support/bytes/next-formats.ts";
 import { Deadline } from "../../support/time/time.ts";
 import type { ClusterClient, NodeAnswer } from "../../group/client/cluster-client.ts";
 import { ApiError, inDoubt, notUnderstood } from "../../group/base/errors.ts";
@@ -36,6 +38,7 @@ import { permitReads, sparedKeys } from "./access/guard.ts";
 import type { Position } from "../../group/routing/transport/node-call.ts";
 import { type AnswerKind, type Found, foundIn } from "./answers.ts";
 import {
+  emptyTxn,
   encodeKeyCheck,
   encodeProbe,
   fingerprintOf,
@@ -170,31 +173,41 @@ export class StoreClient {
   }
 
   /**
-   * Also returns whether a comparison was true just before the revocation. Both go in one call, so they take one round
-   * trip, keep their order, and have the same results in a retry.
+   * Also returns whether the holder's key still existed just before the revocation. A retry has the same result.
+   *
+   * Before `leanRules` the check is a command of its own, which goes in the same call. An earlier attempt may have taken
+   * either way, so each falls back on the other's result.
    */
   async checkAndRevoke(
-    compare: Compare,
+    holder: LeaseHolder,
     id: LeaseId,
     given: IdempotencyKey | null,
-  ): Promise<StoreOutcome<"revoked"> & { readonly wasTrue: boolean }> {
+  ): Promise<StoreOutcome<"revoked"> & { readonly wasHeld: boolean }> {
     const once = given ?? { key: crypto.randomUUID(), session: "" };
-    const [body, spared] = [{ kind: "leaseRevoke", id } as const, sparedKeys(this.target.access)];
-    const idempotency = { ...once, fingerprint: await fingerprintOf(body) };
-    const check = { kind: "txn", compares: [compare], success: [], failure: [] } as const;
+    const [plain, spared] = [{ kind: "leaseRevoke", id } as const, sparedKeys(this.target.access)];
+    const [body, idempotency] = [
+      { ...plain, ...(spared && { spared }) },
+      { ...once, fingerprint: await fingerprintOf(plain) },
+    ];
+    if (writesNextFormats()) {
+      const answer = await this.propose(encodeCommand({ body: { ...body, holder }, idempotency }), once, false);
+      const outcome = isRefusal(decodeResult(answer.body), "malformed") ? undefined : outcomeOf("revoked", answer);
+      if (outcome?.wasHeld !== undefined) return { ...outcome, wasHeld: outcome.wasHeld };
+    }
+    const check = { ...emptyTxn, compares: [keyHas(holder.key, "create", holder.createRevision)] };
     // A forbidden line would not stop the next one.
     if (this.target.access !== undefined) permitReads(this.target.access, check);
     const lines = [
       await encodeWrite(check, await keyOfRead(once), { isLine: true }),
       // No line follows, so this is an ordinary command, whose key shares a row with the client's other keys.
-      encodeCommand({ body: { ...body, ...(spared && { spared }) }, idempotency }),
+      encodeCommand({ body, idempotency }),
     ];
     const { answers } = await this.cluster.proposeLines(this.target, lines, await nameOfWrite(once));
     const [checked = notUnderstood(), revoked = notUnderstood()] = answers;
     if (revoked instanceof ApiError) throw revoked;
     const outcome = outcomeOf("revoked", revoked);
     if (checked instanceof ApiError) throw inDoubt(checked);
-    return { ...outcome, wasTrue: outcomeOf("txn", { ...checked, ambiguous: true }).txn.succeeded };
+    return { ...outcome, wasHeld: outcome.wasHeld ?? outcomeOf("txn", { ...checked, ambiguous: true }).txn.succeeded };
   }
 
   /** Returns the new time to live of each lease in the order of the ids, null for an unknown lease. */

@@ -33,6 +33,7 @@ test.each<[string, number, CommandBody, Partial<Command>?]>([
   ["a large value", 6, txn([put("a", "", { value: new Uint8Array(maxValueBytes + 1) })])],
   ["a timer with grace", 6, { kind: "timer", graceMs: 0 }],
   ["a revocation that spares keys", 6, { kind: "leaseRevoke", id: "1", spared: [] }],
+  ["a checked revocation", 12, { kind: "leaseRevoke", id: "1", holder: { key: new Uint8Array(1), createRevision: 2 } }],
   ["trimming sessions", 6, { kind: "trimSessions", ids: [], upTo: 0 }],
   ["reclaiming space", 6, { kind: "reclaim" }],
   ["raising the revision", 6, { kind: "raise", revision: 9 }],

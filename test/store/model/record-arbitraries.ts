@@ -137,7 +137,12 @@ export const body: fc.Arbitrary<CommandBody> = fc.oneof(
   fc.record({ kind: constant("compact"), revision: integer }),
   fc.record({ kind: constant("leaseGrant"), id: lease, ttlMs }),
   fc.record(
-    { kind: constant("leaseRevoke"), id: lease, spared: fc.array(fc.tuple(key, key)) },
+    {
+      kind: constant("leaseRevoke"),
+      id: lease,
+      spared: fc.array(fc.tuple(key, key)),
+      holder: fc.record({ key, createRevision: whole }),
+    },
     { requiredKeys: ["kind", "id"] },
   ),
   fc.record({ kind: constant("leaseKeepAlive"), ids: fc.array(lease) }),
@@ -241,6 +246,7 @@ export const refusal: fc.Arbitrary<StoreRefusal> = fc.oneof(
 export const result: fc.Arbitrary<CommandResult> = fc.oneof(
   fc.record({ status: constant("txn"), revision: whole, txn: txnResult(3) }),
   fc.record({ status: fc.constantFrom("compacted", "revoked", "timer"), revision: whole }),
+  fc.record({ status: constant("revoked"), revision: whole, wasHeld: fc.boolean() }),
   fc.record({ status: constant("lease"), revision: whole, id: lease, ttlMs: whole }),
   fc.record({
     status: constant("keptAlive"),

@@ -5,7 +5,6 @@ import { keyJson } from "../../model/item-json.ts";
 import { maxTtlMs } from "../../model/limits.ts";
 import { type LeaseId, noLease } from "../../model/model.ts";
 import type { KeyAtRevision } from "../../model/query-model.ts";
-import { keyHas } from "../../model/operations.ts";
 import { apiNames, namesIn } from "../accepted.ts";
 import type { ApiContext, GroupRequest } from "../group-request.ts";
 import { closedStoreError, isLimitedToOnce } from "../../../group/base/maintenance.ts";
@@ -111,8 +110,8 @@ async function revokeLease({ c, headers, store, parameters }: GroupRequest): Pro
     if (key === null || token === 0) {
       throw new ApiError("invalid_parameter", "Specify the holder with both its key= and its token=.");
     }
-    const done = await store.checkAndRevoke(keyHas(key, "create", token), id, idempotencyOf(headers));
-    return jsonResponse(200, { id, revision: done.revision, held: done.wasTrue }, done.position);
+    const done = await store.checkAndRevoke({ key, createRevision: token }, id, idempotencyOf(headers));
+    return jsonResponse(200, { id, revision: done.revision, held: done.wasHeld }, done.position);
   }
   const { revision, position } = await store.revokeLease(id, idempotencyOf(headers));
   return jsonResponse(200, { id, revision }, position);

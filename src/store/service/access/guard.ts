@@ -274,6 +274,7 @@ function permitBody(access: Access, { body, idempotency }: Command, leases: Used
       return permitTxn(access, body, leases);
     case "leaseRevoke":
       requireRole(access, "writer", "revoke leases");
+      if (body.holder !== undefined) permitRead(access, oneKey(body.holder.key));
       leases.set(body.id, []);
       return;
     case "leaseKeepAlive":
