@@ -16,6 +16,8 @@ export interface LocalClusterOptions extends ClusterSettings {
   readonly companions?: readonly LocalWorker[];
   /** Further object classes of the entry, by binding. */
   readonly objects?: Readonly<Record<string, string>>;
+  /** The bindings that the Worker lacks. */
+  readonly without?: readonly ("RAFT_NODE" | "RAFT_BACKUPS")[];
   /** Serves the console to browsers. */
   readonly withConsole?: boolean;
 }
@@ -27,15 +29,15 @@ export async function startLocalCluster(options: LocalClusterOptions): Promise<L
 
 /** This repository as a project. It is read without Wrangler, and its console is built from the source. */
 export async function readOwnProject(options: Omit<LocalClusterOptions, keyof ClusterSettings>): Promise<Project> {
-  const { entry = "src/worker.ts", companions = [], withConsole = false } = options;
+  const { entry = "src/worker.ts", companions = [], withConsole = false, without = [] } = options;
   const { name, compatibilityDate, compatibilityFlags, members, listedVariables } = readDeployment();
   const worker: LocalWorker = {
     name,
     entry: withOwnFormats(entry),
     compatibilityDate,
     compatibilityFlags,
-    objects: { RAFT_NODE: "KeyValueNode", ...options.objects },
-    buckets: ["RAFT_BACKUPS"],
+    objects: { ...(!without.includes("RAFT_NODE") && { RAFT_NODE: "KeyValueNode" }), ...options.objects },
+    buckets: without.includes("RAFT_BACKUPS") ? [] : ["RAFT_BACKUPS"],
     ...(withConsole && { services: { RAFT_CONSOLE: { worker: consoleName } } }),
     variables: listedVariables,
   };

@@ -1,4 +1,4 @@
-/** A Worker with a replicated class and no key-value store, for the console's tests and screenshots. */
+/** A Worker with a replicated class and no key-value store, for the console's tests. */
 
 import { Replicated, replicas, withMount } from "../../src/index.ts";
 

@@ -19,7 +19,7 @@ export async function startTestCluster(options: Partial<LocalClusterOptions> = {
     rmSync(folder, { recursive: true, force: true });
   };
   try {
-    await cluster.untilReady(readyMs);
+    if (options.without?.includes("RAFT_NODE") !== true) await cluster.untilReady(readyMs);
   } catch (error) {
     await stop();
     throw error;

@@ -122,9 +122,14 @@ export class ClusterClient {
     return (await this.lookUp(target)).state;
   }
 
-  /** Whether a group is known never to have been used. It makes no call for one that has answered before. @internal */
+  /** Whether a response has shown that the group has held an election. A node without storage responds with term 0. @internal */
+  hasTerm(group: string): boolean {
+    return Number(this.nodes.lastPosition(group)?.term ?? 0) > 0;
+  }
+
+  /** Whether a group is known never to have been used. It makes no call for one that has shown a term. @internal */
   async isUnused(target: Target): Promise<boolean> {
-    if (this.nodes.lastPosition(target.group) !== undefined) return false;
+    if (this.hasTerm(target.group)) return false;
     return (await this.existence(target).catch(() => undefined)) === "unused";
   }
 

@@ -59,11 +59,14 @@ export function useGroup(session: Session, view: string, isWanted: boolean): Loa
 
 async function lookUp({ admin, group }: Session): Promise<Found> {
   if (group === defaultGroup) return "store";
+  // If no node responds, the kind of a bound group is unknown. An object has all the tabs of a state machine.
+  const likely = isBound(group) ? "object" : "store";
   try {
-    // If no node responds, the kind of a bound group is unknown. An object has all the tabs of a state machine.
-    return (await admin.status()).kind ?? (isBound(group) ? "object" : "store");
+    return (await admin.status()).kind ?? likely;
   } catch (error) {
     if (hasCode(error, "group_deleted")) return "deleted";
+    // No view creates a bound group, and its backups matter most when its nodes are lost.
+    if (likely === "object" && hasCode(error, "unavailable", "timeout")) return likely;
     if (!hasCode(error, "group_not_found")) throw error;
     const listing = isBound(group) ? admin.getObject(...objectOf(group)) : admin.listBackups();
     return (await listing.catch(() => null))?.backups[0] === undefined ? "missing" : "absent";

@@ -50,7 +50,7 @@ export function TokensView({ session }: { readonly session: Session }): VNode | 
     page.reload();
   };
   return (
-    <section class="list">
+    <section class="list tokens">
       <div class="heading">
         <h1>Tokens</h1>
         <Button kind="main" onClick={() => setDialog("new")}>
@@ -81,7 +81,7 @@ export function TokensView({ session }: { readonly session: Session }): VNode | 
             key: token.id,
             cells: [
               <>
-                <span class="name">{token.name}</span>
+                {token.name}
                 <br />
                 <small class="muted whole">{formatTime(token.created_at)}</small>
                 {labelOf(token) !== token.name && (

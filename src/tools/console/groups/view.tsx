@@ -75,11 +75,11 @@ export function GroupsView({ session }: { readonly session: Session }): VNode {
     const backup = one.lastBackup ?? status?.backup?.time ?? null;
     const cells = [
       <a href={linkToGroup(state === "present" ? "overview" : "backups", name)}>{shownName(name)}</a>,
-      state !== "present" ? "–" : status === null ? "unknown" : <HealthLink name={name} trouble={troubleIn(one)} />,
+      state !== "present" ? null : status === null ? "unknown" : <HealthLink name={name} trouble={troubleIn(one)} />,
       state === "present" ? stateOf(status, troubleIn(one)) : stateWords[state],
-      binding === null ? "store" : kind === undefined ? "–" : kindWords[kind],
-      bytes === undefined ? "–" : formatBytes(bytes),
-      backup === null ? "–" : formatTime(backup),
+      binding === null ? "store" : kind === undefined ? null : kindWords[kind],
+      bytes === undefined ? null : formatBytes(bytes),
+      backup === null ? null : formatTime(backup),
     ];
     return { key: id, cells, ...(asked.includes(id) && { actions: <Changes group={id} open={setDialog} /> }) };
   };
@@ -163,14 +163,14 @@ export function GroupsView({ session }: { readonly session: Session }): VNode {
   );
 }
 
-function stateOf(status: GroupState | null | undefined, trouble: Trouble | null | undefined): string {
+function stateOf(status: GroupState | null | undefined, trouble: Trouble | null | undefined): string | null {
   if (trouble?.available === false) return "unavailable";
-  return status ? (isIdle(status) ? "idle" : "active") : "–";
+  return status ? (isIdle(status) ? "idle" : "active") : null;
 }
 
 /** Names the most urgent finding, such as "no majority", and leads to its remedy. */
 function HealthLink({ name, trouble }: { readonly name: string; readonly trouble: Trouble | null | undefined }): VNode {
-  if (trouble === undefined) return <>–</>;
+  if (trouble === undefined) return <>…</>;
   if (trouble === null) return <span class="health-good">healthy</span>;
   const { code, level, text } = trouble;
   const view = code === "work_failing" ? "work" : code.startsWith("backup_") ? "backups" : "cluster";

@@ -3,7 +3,7 @@
 import type { VNode } from "preact";
 import { useEffect, useRef } from "preact/hooks";
 import type { GroupState, NodeState } from "../../../client/index.ts";
-import { down } from "../cluster/status.ts";
+import { down, isIdle } from "../cluster/status.ts";
 import type { Fault, SeenMessage } from "./stage.ts";
 
 const middle = { x: 320, y: 215 };
@@ -147,10 +147,10 @@ function NodeMark({ node, state, fault, point: { x, y } }: MarkOptions): VNode |
 }
 
 /** What a node does, in a word. */
-function roleOf({ id, reachable, role, member }: NodeState, { leader, quiescent }: GroupState): string {
+function roleOf({ id, reachable, role, member }: NodeState, state: GroupState): string {
   if (!reachable || role === undefined) return down;
   if (member === "learner") return "learner";
-  if (quiescent && id !== leader) return "idle";
+  if (isIdle(state) && id !== state.leader) return "idle";
   return role === "preCandidate" ? "asks" : role;
 }
 
