@@ -63,7 +63,7 @@ export const guards: Readonly<Record<string, Guard>> = {
     unwatched,
     "other command",
   ],
-  "short hold": [applier, "nowMs - this.lastUnappliedMs < maxHoldMs / 2", "true", scenes, "lone put"],
+  "short hold": ["node/turn/hold-time", "nowMs - this.lastCommandMs < busyMs / 2", "true", scenes, "lone put"],
   "one batch in flight": [proposals, "this.awaitsCommit ? maxRoundWaitMs : pauseMs", "pauseMs", scenes, "busy put"],
   "responses first": [proposals, "? responsesMs : 0", "? 0 : 0", scenes, "busy put"],
   "appends before the apply": [proposals, " || this.followsApply", "", batches, "has to be applied"],

@@ -46,6 +46,9 @@ interface StoreHooks {
    */
   isUnwatched?(command: Uint8Array): boolean;
 
+  /** Replaces `maxHoldMs` for a predicted command, while the leader serves no reads. It may pass by one heartbeat. */
+  unreadHoldMs?(command: Uint8Array): number | undefined;
+
   /**
    * Returns true while a timer command would do harm if an entry before it had removed its cause. The leader then
    * proposes it only when its whole log is applied.

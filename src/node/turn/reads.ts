@@ -80,6 +80,7 @@ export class ReadRequests {
   ): Promise<CallOutcome> {
     const { driver } = this;
     if (driver.readRefusal !== null) return Promise.resolve(driver.readRefusal);
+    driver.applier.holdTime.readArrived(nowMs);
     // Apply the unapplied commands now. If the read then has to wait, the disk works in the meantime.
     if (consistency === "stale") driver.current(nowMs);
     const request = { query, expiresAtMs };

@@ -165,6 +165,8 @@ export class KeyValueMachine implements HostedMachine {
   private readonly decoded = new WeakMap<Uint8Array, Command>();
   /** During a forced recovery, the end of the history that is known to be committed. */
   private committed: Pick<Meta, "revision" | "lastPosition"> | null = null;
+  /** The time of the last timer command that this instance has applied. It affects no outcome. */
+  private lastTimerMs = Number.NEGATIVE_INFINITY;
 
   /** Creates missing tables. Throws if another version of this code wrote them. */
   constructor(sql: Sql, options: StoreOptions = {}) {
@@ -430,9 +432,18 @@ export class KeyValueMachine implements HostedMachine {
     return this.watches.subscribe(request, sink);
   }
 
+  /**
+   * A put's lease is due after `minTtlMs` and the grace. Other commands can take a lock, which the leader must know
+   * before its group becomes quiescent (`needsRenewalBy`).
+   *
+   * @internal
+   */
+  unreadHoldMs(bytes: Uint8Array): number | undefined {
+    return this.plainPutIn(bytes) === null ? undefined : this.maxHoldMs + this.graceMs;
+  }
+
   isUnwatched(bytes: Uint8Array): boolean {
-    const body = this.decode(bytes)?.body;
-    const put = body?.kind === "txn" ? plainPutOf(body) : null;
+    const put = this.plainPutIn(bytes);
     return put !== null && !this.watches.mayWantPut(latin1FromBytes(put.key));
   }
 
@@ -491,6 +502,11 @@ export class KeyValueMachine implements HostedMachine {
     return command;
   }
 
+  private plainPutIn(bytes: Uint8Array): ReturnType<typeof plainPutOf> {
+    const body = this.decode(bytes)?.body;
+    return body?.kind === "txn" ? plainPutOf(body) : null;
+  }
+
   /** The work of deleting the keys of a lease. 0 if they are few. */
   private workOfLease(id: LeaseId): number {
     const { leases, deletedRows } = this.parts;
@@ -523,11 +539,20 @@ export class KeyValueMachine implements HostedMachine {
 
   /** The next time at which a timer command has an effect. */
   private get ownTimerMs(): number | null {
-    const { leases, meta } = this.parts;
-    const workMs = this.hasSteps ? meta.timeMs : null;
-    const leaseMs = leases.nextExpiryMs === null ? null : leases.nextExpiryMs + this.graceMs;
-    const times = [workMs, leaseMs, this.sessions.nextExpiryMs].filter((time) => time !== null);
+    const workMs = this.hasSteps ? this.parts.meta.timeMs : null;
+    const times = [workMs, this.leaseTimerMs, this.sessions.nextExpiryMs].filter((time) => time !== null);
     return times.length === 0 ? null : Math.min(...times);
+  }
+
+  /**
+   * Each timer command ends the prediction of puts. So leases that are due within half the grace after one share the
+   * next. Those that it had to leave follow at once.
+   */
+  private get leaseTimerMs(): number | null {
+    const { nextExpiryMs } = this.parts.leases;
+    if (nextExpiryMs === null) return null;
+    const dueMs = nextExpiryMs + this.graceMs;
+    return dueMs <= this.lastTimerMs ? dueMs : Math.max(dueMs, this.lastTimerMs + Math.floor(this.graceMs / 2));
   }
 
   private applyOne(
@@ -545,6 +570,7 @@ export class KeyValueMachine implements HostedMachine {
     if (command === undefined) return encodeResult(this.refused({ reason: "malformed" }));
     const { body, idempotency, origin } = command;
     const at = { index, timeMs, rules, origin };
+    if (body.kind === "timer") this.lastTimerMs = timeMs;
     this.deduplicator.recall(this.deduplicator.forgottenLines(command, timeMs), timeMs, rules);
     const known = this.deduplicator.findAnswer(command, timeMs, rules);
     if (known instanceof Uint8Array && isUndone(this.parts.index, body, known, recordsIn(this.marks?.(), "rollback"))) {

@@ -29,7 +29,11 @@ test("a long result is begun for a waiting caller alone", () => {
   const late: LateResult[] = [];
   const host = { machine, observer: { committed: () => {}, applied: () => {} } } as unknown as DriverHost;
   const readSteps = { finish: (result: LateResult) => void late.push(result) };
-  const applier = new Applier(host, { raft: { options: {} }, replica, waiters, readSteps } as unknown as ApplierDriver);
+  const applier = new Applier(
+    host,
+    { raft: { options: {} }, replica, waiters, readSteps } as unknown as ApplierDriver,
+    0,
+  );
   const settle = (outcome: CallOutcome): void => void outcomes.push(outcome);
   waiters.addProposal(7, { term: 2, proposedAtMs: 0, expiresAtMs: 1000, settle });
   // The entry of another leader has taken the place of this proposal.
@@ -52,7 +56,7 @@ test("rules that a machine does not know stop it, unless it copes with them", ()
   const apply = (hooks: Partial<StateMachine>): unknown => {
     const machine = { ...hooks, rules: 6, apply: () => [new Uint8Array(0)] };
     const host = { machine, observer: { committed: () => {} } } as unknown as DriverHost;
-    const applier = new Applier(host, { raft: { options: {} }, replica } as unknown as ApplierDriver);
+    const applier = new Applier(host, { raft: { options: {} }, replica } as unknown as ApplierDriver, 0);
     return applier.apply([{ index: 1, term: 1, kind: "command", data: new Uint8Array(1), timeMs: 0, rules: 7 }]);
   };
   expect(() => apply({})).toThrow("the log needs a newer state machine, with higher rules or knownRules");
