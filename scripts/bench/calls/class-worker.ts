@@ -35,6 +35,10 @@ const timeoutMs = 60_000;
 export default metered<Env>({
   write: ({ env, ctx, name }) => replicas(env.COUNTER).get(name, { ctx, timeoutMs }).add(),
   read: ({ env, ctx, name }) => replicas(env.COUNTER).get(name, { ctx, timeoutMs }).total(),
+  alternate({ env, ctx, name, number: length }) {
+    const stub = replicas(env.COUNTER).get(name, { ctx, timeoutMs });
+    return Promise.all(Array.from({ length }, (_, at) => (at % 2 === 0 ? stub.add() : stub.total())));
+  },
   writeWrapped: ({ env, name }) => replicas(env.WRAPPED).getByName(name).add(),
   rotate: ({ env, name, number }) => replicas(env.WRAPPED).getByName(name).rotate(number),
   readWrapped: ({ env, name }) => replicas(env.WRAPPED).getByName(name).total(),

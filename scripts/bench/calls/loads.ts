@@ -60,6 +60,14 @@ export const loads: readonly Load[] = [
       };
     }),
   ),
+  {
+    name: `Replicated: one of ${burst} alternating writes and reads of a stub`,
+    kind: "class",
+    count: 5 * burst,
+    plain: manyKeys.plain,
+    wake: manyKeys.wake,
+    run: (worker, group, count) => repeat(count / burst, 1, () => worker.send(`/alternate/${group}/${burst}`)),
+  },
   { ...manyKeys, name: `batch: one of ${burst} lines`, count: 10 * burst, run: batches(() => ({})) },
   {
     ...manyKeys,

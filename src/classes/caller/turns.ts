@@ -4,6 +4,9 @@
  * A stub gives its calls their turns one after another. So that this does not cost a round trip for each, the call whose
  * turn it is takes the calls directly behind it along, if all of them write or all of them read. Each finds its outcome
  * when its own turn comes. If it finds none, it has had no effect, and is sent again.
+ *
+ * A read shortly before a write can travel with the writes, in a "mixed" trip. The nodes then store its result as they
+ * store that of a write, so only a method whose last result was short does that.
  */
 
 import type { Target } from "../../group/base/target.ts";
@@ -20,6 +23,7 @@ import {
   decodeResult,
   encodeCall,
   encodeWrite,
+  mixedPrefix,
   nameOfCall,
   type Sent,
 } from "../codec/call-codec.ts";
@@ -33,6 +37,10 @@ const maxCalls = 1000;
 const maxTripBytes = 1024 * 1024;
 /** A call with longer arguments travels alone, so that no batch is refused for its size. */
 const maxArgumentBytes = 64 * 1024;
+/** The most bytes of the arguments and of the last result of a read in a mixed trip. */
+const maxMixedBytes = 4096;
+/** A longer series of reads is cheaper without the log. */
+const maxMixedReads = 8;
 
 export type PlainCall = Sent<Call> & { readonly args: Uint8Array };
 
@@ -45,6 +53,8 @@ export class Turns {
   answeredMs = 0;
   /** The most calls of the next trip. */
   tripCalls = firstCalls;
+  /** The methods whose last trip had short results. Null once the leader has refused a mixed trip. */
+  shortMethods: Set<string> | null = null;
   private last: { readonly turn: Turn; readonly released: Promise<true> } | undefined;
 
   /**
@@ -53,7 +63,7 @@ export class Turns {
    */
   async inOrder<Result>(turn: Turn, work: (release: () => void) => Promise<Result>): Promise<Result> {
     const [before, { promise: released, resolve }] = [this.last, Promise.withResolvers<true>()];
-    if (before === undefined) this.tripCalls = firstCalls;
+    if (before === undefined) [this.tripCalls, this.shortMethods] = [firstCalls, new Set()];
     else before.turn.next = turn;
     this.last = { turn, released };
     let isReleased = false;
@@ -148,10 +158,12 @@ export class Turn {
 
   private async takeOthersAlong(left: () => Target): Promise<void> {
     const cluster = clientOf(left());
-    const isRead = await cluster.mayBeRead(left(), this.call?.method ?? "");
+    await cluster.mayBeRead(left(), this.call?.method ?? "");
     const { readMethods, keepsResults } = cluster.classTraits;
+    if (readMethods === undefined) return;
+    const isRead = this.isQuery(readMethods);
     // The retry of a batch would run a call without a kept result again, after the later ones.
-    if (readMethods === undefined || !(isRead || keepsResults)) return;
+    if (!isRead && !keepsResults) return;
     const [turns, calls]: [Turn[], PlainCall[]] = [[], []];
     // The trip would fail a call with a much later deadline before its time.
     const maxRemainingMs = 1.25 * this.remainingMs;
@@ -159,21 +171,37 @@ export class Turn {
     const most = isRead && !callerOf(left()).isWorker ? firstCalls : this.turns.tripCalls;
     let bytes = 0;
     for (let turn = this as Turn | undefined; turn?.call !== undefined; turn = turn.next) {
-      if (readMethods.includes(turn.call.method) !== isRead || turn.remainingMs > maxRemainingMs) break;
+      if (turn.isQuery(readMethods) !== isRead || turn.remainingMs > maxRemainingMs) break;
       if (turns.length >= most || bytes >= maxTripBytes) break;
       bytes += turn.call.args.length;
       turns.push(turn);
       calls.push(turn.call);
     }
-    if (turns.length < 2) return;
-    const outcomes = (isRead ? readAll : writeAll)(left(), calls).then((trip) => {
+    // A single read has a trip too, which measures its result.
+    if (turns.length < (isRead ? 1 : 2)) return;
+    const isMixed = !isRead && calls.some(({ method }) => readMethods.includes(method));
+    const outcomes = (isRead ? readAll(left(), calls) : writeAll(left(), calls, isMixed)).then((trip) => {
       const fitting = Math.min(maxCalls, growth * calls.length, maxTripBytes / trip.maxResultBytes);
       const unsent = turns.filter((_, at) => trip.outcomes[at] === undefined);
       this.turns.tripCalls = Math.max(firstCalls, unsent.length > 0 ? calls.length - unsent.length : fitting);
       for (const turn of unsent) turn.trip = undefined;
+      if (isMixed && unsent.length > 0) this.turns.shortMethods = null;
+      const change = trip.maxResultBytes <= maxMixedBytes ? "add" : "delete";
+      for (const { method } of calls) this.turns.shortMethods?.[change](method);
       return trip.outcomes;
     });
     for (const [at, turn] of turns.entries()) turn.trip = { outcomes, at };
+  }
+
+  /** Whether the call is a read that travels without the writes. */
+  private isQuery(reads: readonly string[]): boolean {
+    const { call } = this;
+    if (call === undefined || !reads.includes(call.method)) return false;
+    if (call.args.length > maxMixedBytes || this.turns.shortMethods?.has(call.method) !== true) return true;
+    for (let [turn, left] = [this.next, maxMixedReads]; turn?.call !== undefined && left-- > 0; turn = turn.next) {
+      if (!reads.includes(turn.call.method)) return false;
+    }
+    return true;
   }
 }
 
@@ -205,20 +233,36 @@ async function readAll(target: Target, calls: readonly PlainCall[]): Promise<Tri
   return tripOf(outcomes, answers);
 }
 
-async function writeAll(target: Target, calls: readonly PlainCall[]): Promise<Trip> {
-  const commands = calls.map((call) => withNewId(target, call));
+async function writeAll(target: Target, calls: readonly PlainCall[], isMixed: boolean): Promise<Trip> {
+  const commands = calls.map((call) => withNewId(target, { ...call, isMixed }));
   const name = nameOfCall((commands[0] as (typeof commands)[number]).id);
   const { answers } = await clientOf(target).proposeLines(target, commands.map(encodeWrite), name);
-  const results = answers.map((answer) => (answer instanceof ApiError ? answer : decodeResult(answer.body)));
-  const lastAccepted = results.findLastIndex((one) => (one instanceof ApiError ? one.ambiguous : !lacksName(one)));
+  const results = answers.map((answer) => {
+    if (answer instanceof ApiError) return answer;
+    const result = decodeResult(answer.body);
+    // This refusal is not kept, so an earlier attempt can still arrive after it.
+    if (result.kind !== "notARead" || !answer.ambiguous) return result;
+    return new ApiError("unavailable", "The object is full. The call may still take effect.", { ambiguous: true });
+  });
+  const lastAccepted = results.findLastIndex((one) => (one instanceof ApiError ? one.ambiguous : !isRefusal(one)));
   const outcomes = results.map((result, at) => {
     if (result instanceof ApiError) return at === 0 || at <= lastAccepted ? result : undefined;
-    if (!lacksName(result)) return result;
-    // The caller would send the name and repeat the call, which must not happen after a later one.
-    if (at < lastAccepted) return new ApiError("unavailable", "The object was being created. Call again.");
-    return at === 0 ? result : undefined;
+    if (!isRefusal(result)) return result;
+    // The caller would repeat the call, which must not happen after a later one.
+    if (at < lastAccepted) return new ApiError("unavailable", "The object was not ready for the call. Call again.");
+    return at === 0 && lacksName(result) ? result : undefined;
   });
   return tripOf(outcomes, answers);
+}
+
+/** Whether the call has not run, because the object needs its name, or takes no mixed trip. */
+function isRefusal(result: CallResult): boolean {
+  if (result.kind === "notARead" || lacksName(result)) return true;
+  return (
+    result.kind === "threw" &&
+    result.error instanceof TypeError &&
+    result.error.message.startsWith(`There is no method ${mixedPrefix}`)
+  );
 }
 
 function lacksName(result: CallResult): boolean {

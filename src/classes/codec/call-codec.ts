@@ -15,6 +15,8 @@ import { type Attachments, decodeValue, encodeUpTo, encodeValue } from "./values
 const formatVersion = 1;
 /** The flag `mustHaveMoved` is encoded as this prefix of the method. */
 const movedPrefix = "#moved ";
+/** The flag `isMixed` is encoded as this prefix of the method. A leader of 0.10.0 finds no such method, and runs nothing. */
+export const mixedPrefix = "#mixed ";
 /** A caller's key is encoded as this prefix of the method, and its tags in hex. */
 export const keyPrefix = "#key ";
 const keyedMethod = new RegExp(`^${keyPrefix}([0-9a-f]{${2 * tagBytes}})([0-9a-f]{${2 * tagBytes}}) `);
@@ -27,7 +29,7 @@ export const callIdBytes = 16;
  * use them, and the log can have them in rows, such as the alarm's.
  */
 const libraryMethods =
-  /^$|^#(?:alarm|backup|cut|effect|export|fetch|id|import|key|loan|meet|member|moved|name|parcel|residence|socket|start|stream|tables|then|turn|work)(?: |$)/;
+  /^$|^#(?:alarm|backup|cut|effect|export|fetch|id|import|key|loan|meet|member|mixed|moved|name|parcel|residence|socket|start|stream|tables|then|turn|work)(?: |$)/;
 
 /**
  * Whether the library reserves this method name. A node can't tell whether the library or the user's code has sent a
@@ -51,6 +53,11 @@ export interface Call {
   readonly mustHaveMoved?: boolean;
   /** Calls with the same key take effect once, even if their ids differ. */
   readonly key?: KeyTags;
+  /**
+   * Set for all calls of a batch with reads among its writes. The results of those reads are kept too, because a retry
+   * would run them after the later writes. A leader without space for that returns `notARead`.
+   */
+  readonly isMixed?: boolean;
 }
 
 /** The inputs of a method that differ from node to node. The node that runs the method provides them. */
@@ -90,7 +97,7 @@ export type CallResult =
   /**
    * The node has not run a query, and the caller has to send the call as a command. Without `needsLog`, the method is
    * not among the class's `reads`. With `needsLog`, it is a read that only a command can run at present, as when the
-   * tables have to be migrated first.
+   * tables have to be migrated first. A call with `isMixed` has to be sent again without that flag.
    */
   | { readonly kind: "notARead"; readonly needsLog?: true };
 
@@ -111,11 +118,11 @@ export function encodeArguments({ method, args }: Call, attachments?: Attachment
 export type Sent<Of extends Call> = Omit<Of, "args"> & { readonly args: Call["args"] | Uint8Array };
 
 /** Throws a `TypeError` for arguments that can't be copied. */
-export function encodeCall({ method, args, mustHaveMoved, key }: Sent<Call>): Uint8Array<ArrayBuffer> {
+export function encodeCall({ method, args, mustHaveMoved, key, isMixed }: Sent<Call>): Uint8Array<ArrayBuffer> {
   if (typeof method !== "string") throw new TypeError("The name of a method is a string.");
   const values = args instanceof Uint8Array ? args : encodeValue(args, `The arguments of ${method}() contain`);
   const keyed = key === undefined ? method : `${keyPrefix}${key.id.toHex()}${key.fingerprint.toHex()} ${method}`;
-  const name = mustHaveMoved === true ? movedPrefix + keyed : keyed;
+  const name = mustHaveMoved === true ? movedPrefix + keyed : isMixed === true ? mixedPrefix + keyed : keyed;
   return new ByteWriter(values.length + 32).u8(formatVersion).text(name).raw(values).finish();
 }
 
@@ -253,6 +260,7 @@ function readCall(reader: ByteReader): Call {
 
 function readMethod(reader: ByteReader): Omit<Call, "args"> {
   const text = reader.text();
+  if (text.startsWith(mixedPrefix)) return { method: text.slice(mixedPrefix.length), isMixed: true };
   const mustHaveMoved = text.startsWith(movedPrefix);
   const name = mustHaveMoved ? text.slice(movedPrefix.length) : text;
   const [prefix = "", id, fingerprint = ""] = keyedMethod.exec(name) ?? [];

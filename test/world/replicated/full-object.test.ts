@@ -129,6 +129,15 @@ describe.each([
       await jobs.work(0, 5000);
     }));
 
+  test("a full object answers the reads between refused writes", () =>
+    onSmallDisks(async (jobs) => {
+      const refused = (error: { code: string }): string => error.code;
+      for (const length of [60_000, 5000]) while ((await jobs.work(0, length).catch(refused)) === undefined);
+      const done = await jobs.done();
+      const pairs = all.slice(0, 8).map(() => Promise.all([jobs.work(1, 5000).catch(refused), jobs.done()]));
+      expect(await Promise.all(pairs)).toEqual(pairs.map(() => ["store_full", done]));
+    }));
+
   test("short calls count with what they write", () =>
     onSmallDisks(async (jobs) => {
       const outcomes = await Promise.all(

@@ -4,6 +4,7 @@ import { expect, test } from "vitest";
 import { replicas } from "../../../src/classes/caller/replicas.ts";
 import { replicate } from "../../../src/classes/replicate.ts";
 import { Replicated } from "../../../src/classes/replicated.ts";
+import { loadReplicated, previousRelease } from "../../released/nodes.ts";
 import { Random } from "../../sim/random.ts";
 import { seeds } from "../../support/extent.ts";
 import { Invocation } from "../../system/invocation.ts";
@@ -25,31 +26,40 @@ function seenIn(sql: Pick<SqlStorage, "exec">, caller: string): Seen {
   return { own: rows.filter((row) => row.caller === caller).map(({ number }) => number), total: rows.length };
 }
 
-class Notes extends Replicated {
-  static override reads = ["read"];
+const notesOn = (Base: typeof Replicated) =>
+  class extends Base {
+    static override reads = ["read", "padded"];
 
-  override onCreate(): void {
-    this.sql.exec(table);
-  }
+    override onCreate(): void {
+      this.sql.exec(table);
+    }
 
-  add(caller: string, number: number): Seen {
-    this.sql.exec("INSERT INTO notes (caller, number) VALUES (?, ?)", caller, number);
-    return this.read(caller);
-  }
+    add(caller: string, number: number): Seen {
+      this.sql.exec("INSERT INTO notes (caller, number) VALUES (?, ?)", caller, number);
+      return this.read(caller);
+    }
 
-  /** The caller takes it for a write. */
-  peek(caller: string): Seen {
-    return this.read(caller);
-  }
+    /** The caller takes it for a write. */
+    peek(caller: string): Seen {
+      return this.read(caller);
+    }
 
-  fail(caller: string, number: number): Seen {
-    throw new Error(JSON.stringify({ ...this.read(caller), undone: this.add(caller, number).total }));
-  }
+    fail(caller: string, number: number): Seen {
+      throw new Error(JSON.stringify({ ...this.read(caller), undone: this.add(caller, number).total }));
+    }
 
-  read(caller: string): Seen {
-    return seenIn(this.sql, caller);
-  }
-}
+    read(caller: string): Seen {
+      return seenIn(this.sql, caller);
+    }
+
+    padded(caller: string): Seen {
+      return Object.assign(this.read(caller), { padding: "x".repeat(20_000) });
+    }
+  };
+
+const Notes = notesOn(Replicated);
+type Notes = InstanceType<typeof Notes>;
+const FormerNotes = notesOn((await loadReplicated(previousRelease)).Replicated);
 
 class PlainNotes {
   readonly #sql: SqlStorage;
@@ -69,7 +79,7 @@ class PlainNotes {
   }
 }
 
-type Method = "add" | "peek" | "fail" | "read";
+type Method = "add" | "peek" | "fail" | "read" | "padded";
 
 const settings = { map: "A", commitMs: 21, keepLeader: true, nodeClass: Notes as unknown as typeof cartClass } as const;
 
@@ -144,6 +154,68 @@ test.each(seeds({ share: 3, all: 30 }))(
     expect(owns).toEqual(expected(methods));
     const totals = outcomes.flatMap((one) => ("total" in one ? one.total : []));
     expect(totals).toEqual(totals.toSorted((one, other) => one - other));
+  },
+);
+
+const alternating = (length: number, read: Method = "read"): Method[] =>
+  Array.from({ length }, (_, at) => (at % 2 === 0 ? "add" : read));
+const ownOf = (one: Seen | Error): readonly number[] | Error => ("own" in one ? one.own : one);
+
+/** Makes the calls, checks their results, and returns how many requests they have taken. */
+async function requestsOf(world: World, methods: readonly Method[]): Promise<number> {
+  world.timeline.isTracing = false;
+  await callerIn(world, "us", "notes")(["peek"]);
+  let requests = 0;
+  disturbWith(world, ({ what, way }) => {
+    if (way === "request" && /propose|query/.test(what)) requests += 1;
+    return null;
+  });
+  expect((await callerIn(world, "eu", "notes")(methods)).map(ownOf)).toEqual(expected(methods));
+  return requests;
+}
+
+test("200 alternating writes and reads of a stub take a few requests", async () => {
+  await inWorld({ ...settings, seed: 1 }, async (world) => {
+    expect(await requestsOf(world, alternating(200))).toBeLessThan(10);
+  });
+});
+
+test("the nodes store no long result of a read between writes", async () => {
+  await inWorld({ ...settings, seed: 1 }, async (world) => {
+    await requestsOf(world, alternating(12, "padded"));
+    const select = "SELECT max(length(result)) AS bytes FROM replicated_calls";
+    expect(world.object("notes/n1").sql.exec(select).toArray()[0]?.["bytes"]).toBeLessThan(20_000);
+  });
+});
+
+test("a leader of the previous release costs alternating calls one more request", async () => {
+  await inWorld({ ...settings, seed: 1, nodeClass: FormerNotes as never }, async (world) => {
+    expect(await requestsOf(world, alternating(30))).toBeLessThan(34);
+  });
+});
+
+test.each(seeds({ share: 4, all: 40 }))(
+  "a read between writes sees no later one when its trip is repeated, also at the previous release, seed %i",
+  async (seed) => {
+    const random = new Random(seed);
+    const methods = alternating(40);
+    await inWorld({ ...settings, seed }, async (world) => {
+      world.timeline.isTracing = false;
+      const call = callerIn(world, "eu", "notes");
+      await call(["peek"]);
+      const deploy = (node: string): void => {
+        const nodeClass = seed % 2 === 0 ? random.pick([Notes, FormerNotes]) : Notes;
+        Object.assign(world.object(node), { nodeClass }).crash();
+      };
+      let losses = 0;
+      disturbWith(world, ({ what, way, from }) => {
+        if (way !== "answer" || !what.includes("propose-all") || losses++ % 2 === 1) return null;
+        if (random.chance(0.7)) world.timeline.after(1, world.timeline.self, () => deploy(from));
+        return { kind: "lost", noticedAfterMs: 50 };
+      });
+      expect((await call(methods)).map(ownOf)).toEqual(expected(methods));
+      expect(losses).toBeGreaterThan(0);
+    });
   },
 );
 
