@@ -7,8 +7,12 @@ import { createApp } from "../../src/deployment/app.ts";
 import { connect, RaftAdmin } from "../../src/client/index.ts";
 import type { Env } from "../../src/support/settings/env.ts";
 import type { RowFilter } from "../../src/node/protocol/tables.ts";
-import { readRowsPage } from "../../src/node/tables/row-pages.ts";
+import { copyRows, readRowsPage } from "../../src/node/tables/row-pages.ts";
 import { maxExaminedRows } from "../../src/node/tables/row-scan.ts";
+import { DataSize } from "../../src/classes/tables/data-size.ts";
+import { exportedTables } from "../../src/classes/transfer/table-export.ts";
+import { listTables } from "../../src/node/tables/shown-tables.ts";
+import { machineTables, readDefinitions } from "../../src/support/sql/definitions.ts";
 import type { Sql } from "../../src/support/sql/sql.ts";
 import { collect } from "../support/collect.ts";
 import { virtualTables } from "../support/drawn-tables.ts";
@@ -96,5 +100,30 @@ test("SQLite reads a bounded number of rows for any page, however large the tabl
     for (const table of ["notes", "places"]) {
       expect(readRowsPage(storage.sql, { table, limit: 9, valueBytes: 9 }).rows).toHaveLength(2);
     }
+  });
+});
+
+const readers: Record<string, (sql: Sql) => unknown> = {
+  "a list of the tables": listTables,
+  "the definitions of a dump": (sql) => readDefinitions(sql, machineTables(sql)),
+  "the rows of a dump": (sql) =>
+    expect(copyRows(sql, machineTables(sql)).blocks).toHaveLength(machineTables(sql).length),
+  "the tables of an export": (sql) => exportedTables(sql),
+  databaseSize: (sql) => new DataSize(Object.assign(sql, { databaseSize: 0 })).bytes,
+};
+
+test.each(Object.entries(readers))("ten times the tables make %s read ten times the rows", async (name, read) => {
+  await runInDurableObject(env.RAFT_NODE.getByName(`${name}/n1`), (_, { storage }) => {
+    const cursors: { readonly rowsRead: number }[] = [];
+    const exec = (text: string, ...values: unknown[]) => cursors[cursors.push(storage.sql.exec(text, ...values)) - 1];
+    const rowsWith = (tables: number): number => {
+      for (let at = 0; at < tables; at += 1) {
+        storage.sql.exec(`CREATE TABLE IF NOT EXISTS t${at} (a PRIMARY KEY); REPLACE INTO t${at} VALUES (1)`);
+      }
+      read({ exec } as unknown as Sql);
+      return cursors.splice(0).reduce((sum, { rowsRead }) => sum + rowsRead, 0);
+    };
+    const few = rowsWith(10);
+    expect(rowsWith(100)).toBeLessThan(11 * few);
   });
 });

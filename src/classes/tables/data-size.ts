@@ -72,9 +72,10 @@ function treesOf(sql: Sql, table: string): readonly Tree[] {
   const names = (source: string, owner: string): string[] =>
     Array.from(sql.exec<{ name: string }>(`SELECT name FROM ${source}`, owner), ({ name }) => name);
   const keyOf = (index: string): string[] => names("pragma_index_xinfo(?) WHERE name IS NOT NULL", index);
-  const indexes = names("sqlite_schema WHERE type = 'index' AND tbl_name = ?", table);
+  const isIndex = keyOf(table).length > 0;
+  const indexes = names(`pragma_index_list(?)${isIndex ? " WHERE origin <> 'pk'" : ""}`, table);
   return [
-    { columns: names("pragma_table_xinfo(?) WHERE hidden <> 2", table), isIndex: keyOf(table).length > 0 },
+    { columns: names("pragma_table_xinfo(?) WHERE hidden <> 2", table), isIndex },
     ...indexes.map((index) => ({ columns: keyOf(index), isIndex: true })),
   ];
 }

@@ -6,7 +6,7 @@
  * them like those of any object that has slept through a deploy.
  */
 
-import { readShape, type SchemaEntry } from "../../support/sql/table-shape.ts";
+import { shapeReader, type SchemaEntry } from "../../support/sql/table-shape.ts";
 import { machineTables } from "../../support/sql/definitions.ts";
 import { isOwnName } from "../../support/sql/own-names.ts";
 import type { Sql } from "../../support/sql/sql.ts";
@@ -55,7 +55,8 @@ export interface Outline {
 }
 
 export function outlineOf(sql: Sql, { version, isWrapped, code }: ReplicatedClass): Outline {
-  const shapes = machineTables(sql).flatMap((name) => (isOwnName(name) ? [] : readShape(sql, name)));
+  const tables = machineTables(sql).filter((name) => !isOwnName(name));
+  const shapes = tables.map(shapeReader(sql));
   return {
     version: tableVersionIn({ sql }),
     classVersion: version,

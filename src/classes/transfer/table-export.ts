@@ -11,7 +11,7 @@
 
 import { hasTable, machineTables, parentsFirst } from "../../support/sql/definitions.ts";
 import { isOwnName } from "../../support/sql/own-names.ts";
-import { readShape, type SchemaEntry, type TableShape } from "../../support/sql/table-shape.ts";
+import { shapeReader, type SchemaEntry, type TableShape } from "../../support/sql/table-shape.ts";
 import type { Sql } from "../../support/sql/sql.ts";
 import { tableVersionIn } from "../base/replicated-class.ts";
 import { contentOf, exportedParts, inRestoreOrder } from "./table-import.ts";
@@ -59,8 +59,9 @@ const answerBytes = 4_000_000;
  */
 export function exportedTables(sql: Sql, withEffects = false): readonly TableShape[] {
   const tables = machineTables(sql).filter((name) => !isOwnName(name) || exportedParts.includes(name));
-  const shapes = inRestoreOrder(parentsFirst(tables.map((table) => ({ ...readShape(sql, table), table }))));
-  return withEffects && hasTable(sql, effectsTable) ? [...shapes, readShape(sql, effectsTable)] : shapes;
+  const shapeOf = shapeReader(sql);
+  const shapes = inRestoreOrder(parentsFirst(tables.map((table) => ({ ...shapeOf(table), table }))));
+  return withEffects && hasTable(sql, effectsTable) ? [...shapes, shapeOf(effectsTable)] : shapes;
 }
 
 export function exportRanges(sql: Sql, request: ExportRequest, withSchema = false): ExportAnswer {

@@ -34,7 +34,7 @@ export const tableRoutes = [
   streamResource("/dump", { query: ["node"], handle: unstarted(dump) }),
 ];
 
-const maxPageRows = 1000;
+const maxPageRows = 5000;
 const defaultValueBytes = 1024;
 const maxValueBytes = 65_536;
 /** The memory of a dump: an answer of a node, and the text for one of its pages. */

@@ -81,8 +81,8 @@ export function tablesDescription(): ResourceDescription {
         id: "listRows",
         summary: "Returns a page of a table's rows.",
         description:
-          "A page examines at most 5,000 rows or about 8 MB, and returns about 256 KiB. So a page can be short or " +
-          "empty although more rows follow: continue until `next` is null. The rows are in the order of the table's " +
+          "A page examines at most 5,000 rows or about 8 MB, and returns about 256 KiB, or 1 MB with a `limit` " +
+          "above 1,000. So a page can be short or empty although more rows follow: continue until `next` is null. The rows are in the order of the table's " +
           "key, or of an index that begins with `column`. Each page reads the tables as they are then.",
         query: {
           table: textThat("The name of the table.", { required: true }),
@@ -92,7 +92,7 @@ export function tablesDescription(): ResourceDescription {
             "A number, `null`, `true`, `false`, `x'00ff'`, `'42'` for a text, or any other text as it is.",
           ),
           after: textThat("`next` of the previous page."),
-          limit: described(whole, "From 1 to 1,000. Default: 100."),
+          limit: described(whole, "From 1 to 5,000. Default: 100."),
           value_bytes: described(whole, "Longer values are cut. From 1 to 65,536. Default: 1,024."),
           node,
         },

@@ -4,7 +4,7 @@ import type { Sql } from "../../support/sql/sql.ts";
 import type { DefinitionChange } from "./definition-changes.ts";
 import { hasTable, isVirtual, machineTables, optionOf, storesRows } from "../../support/sql/definitions.ts";
 import { isLocalName, refuseHidingNames } from "../../support/sql/own-names.ts";
-import { readSchema, readShape } from "../../support/sql/table-shape.ts";
+import { readSchema, shapeReader } from "../../support/sql/table-shape.ts";
 import { folded } from "../../support/sql/tokens.ts";
 
 /** Throws an error for a statement that would define such a thing. A contentless table that 0.9.0 has created stays usable. */
@@ -25,7 +25,8 @@ export function refuseUncopyable(sql: Sql, { verb, kind, name, newName, text }: 
 export function requireCopyable(sql: Sql): void {
   const schema = readSchema(sql);
   refuseHidingNames(schema);
-  for (const table of machineTables(sql)) readShape(sql, table);
+  const shapeOf = shapeReader(sql, schema);
+  for (const table of machineTables(sql)) shapeOf(table);
   for (const entry of schema.filter(isVirtual)) {
     const content = optionOf(entry, "content");
     const source = schema.find(({ type, name }) => ["table", "view"].includes(type) && folded(name) === content);

@@ -73,8 +73,8 @@ function read(
     case "page":
       return [readRowsPage(sql, request)];
     case "copy": {
-      const { block, next } = copyRows(sql, request.table, request.after);
-      return [{ next }, encodePage([block], 0)];
+      const { blocks, next } = copyRows(sql, [request.table, ...(request.following ?? [])], request.after);
+      return [{ next }, encodePage(blocks, 0)];
     }
   }
 }

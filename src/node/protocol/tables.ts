@@ -80,8 +80,16 @@ export interface StoredPosition {
 export type TablesRequest =
   | { readonly step: "position" | "list" | "outline" }
   | ({ readonly step: "page" } & RowsRequest)
-  /** The response has whole rows as its bytes, in the encoding of a snapshot's page. */
-  | { readonly step: "copy"; readonly table: string; readonly after?: string | undefined };
+  /**
+   * The response has whole rows as its bytes, in the encoding of a snapshot's page: a block for `table`, and one for each
+   * of the `following` tables that it reaches. A node of 0.10.0 reaches none. `next` belongs to the last block.
+   */
+  | {
+      readonly step: "copy";
+      readonly table: string;
+      readonly after?: string | undefined;
+      readonly following?: readonly string[];
+    };
 
 export interface TablesAnswers {
   readonly position: StoredPosition;

@@ -5,10 +5,10 @@ import { Checksum } from "../../support/bytes/checksum.ts";
 import { encodeText, unlessMalformed } from "../../support/bytes/records.ts";
 import type { Cell, RowFilter, RowsPage, RowsRequest } from "../protocol/tables.ts";
 import type { Sql } from "../../support/sql/sql.ts";
-import { type Exact, joined } from "../../support/sql/exact.ts";
+import { type Exact, joined, RawText, sizeOf as bytesOf } from "../../support/sql/exact.ts";
 import { decodePage, encodePage, type RowBlock } from "../../support/sql/page-codec.ts";
 import { compared, InvalidScan, maxExaminedRows, maxSkip, type Scan, type ScanPosition, scanRows } from "./row-scan.ts";
-import { findColumn, findTable, type ShownColumn, type ShownTable } from "./shown-tables.ts";
+import { findColumn, type ShownColumn, type ShownTable, tableFinder } from "./shown-tables.ts";
 
 type Plan = Pick<Scan, "source" | "order" | "within" | "filter">;
 
@@ -21,7 +21,7 @@ const decoder = newDecoder();
 
 export function readRowsPage(sql: Sql, request: RowsRequest): RowsPage {
   const { filter, after, limit, valueBytes } = request;
-  const table = findTable(sql, request.table);
+  const table = tableFinder(sql)(request.table);
   const plan = filter === undefined ? table.accesses[0] : planFor(table, filter);
   const { rows, examined, next } = scanRows(sql, {
     ...plan,
@@ -30,7 +30,7 @@ export function readRowsPage(sql: Sql, request: RowsRequest): RowsPage {
     wantedBytes: sizeOf(table.columns, valueBytes),
     after: decodeCursor(plan, after),
     limit,
-    maxBytes: maxPageBytes,
+    maxBytes: limit > 1000 ? maxCopyBytes : maxPageBytes,
     maxKeyBytes: maxCursorKeyBytes,
   });
   const columns = table.columns.map(({ title }) => title);
@@ -38,9 +38,33 @@ export function readRowsPage(sql: Sql, request: RowsRequest): RowsPage {
   return { table: table.name, columns, rows: cells, examined, next: encodeCursor(plan, next) };
 }
 
-/** Returns the next rows with their whole values, and without generated columns. */
-export function copyRows(sql: Sql, name: string, after?: string): { block: RowBlock; next: string | null } {
-  const table = findTable(sql, name);
+/**
+ * Returns the next rows with their whole values, and without generated columns. It goes on with the following tables
+ * while the answer is short. `next` belongs to the last block.
+ */
+export function copyRows(
+  sql: Sql,
+  names: readonly string[],
+  after?: string,
+): { blocks: readonly RowBlock[]; next: string | null } {
+  const [find, blocks] = [tableFinder(sql), [] as RowBlock[]];
+  const left = { rows: maxExaminedRows, bytes: maxCopyBytes };
+  for (const name of names) {
+    const { block, next } = copyTable(sql, find(name), blocks.length === 0 ? after : undefined, left);
+    blocks.push(block);
+    left.rows -= Math.max(1, block.rows.length);
+    for (const row of block.rows) for (const value of row) left.bytes -= bytesOf(value);
+    if (next !== null || left.rows <= 0 || left.bytes <= 0) return { blocks, next };
+  }
+  return { blocks, next: null };
+}
+
+function copyTable(
+  sql: Sql,
+  table: ShownTable,
+  after: string | undefined,
+  left: { readonly rows: number; readonly bytes: number },
+): { block: RowBlock; next: string | null } {
   const [plan] = table.accesses;
   const wanted = table.columns.filter(({ isGenerated }) => !isGenerated);
   const { rows, next } = scanRows(sql, {
@@ -49,11 +73,14 @@ export function copyRows(sql: Sql, name: string, after?: string): { block: RowBl
     storedBytes: sizeOf(wanted),
     wantedBytes: sizeOf(wanted),
     after: decodeCursor(plan, after),
-    limit: maxExaminedRows,
-    maxBytes: maxCopyBytes,
+    limit: left.rows,
+    maxBytes: left.bytes,
     maxKeyBytes: Infinity,
   });
-  return { block: { table: name, columns: wanted.map(({ title }) => title), rows }, next: encodeCursor(plan, next) };
+  return {
+    block: { table: table.name, columns: wanted.map(({ title }) => title), rows },
+    next: encodeCursor(plan, next),
+  };
 }
 
 function sizeOf(columns: readonly ShownColumn[], maxBytes?: number): string {
@@ -97,11 +124,16 @@ function parseValue(text: string, isText: boolean): Exact {
   return /^-?\d+$/.test(text) && BigInt.asIntN(64, BigInt(text)) === BigInt(text) ? BigInt(text) : Number(text);
 }
 
-/** SQL for a blob that has the first letter of a value's type, its size, a space, and its first bytes. */
+/**
+ * SQL for a blob that has the first letter of a value's type, its size, a space, and its first bytes. A value that JSON
+ * can hold stays as it is, because a blob takes several times as long to read.
+ */
 function markedCell(name: string, maxBytes: number): string {
   const start = `substr(CAST(${name} AS BLOB), 1, iif(typeof(${name}) = 'integer', 20, ${maxBytes}))`;
   const marked = `CAST(substr(typeof(${name}), 1, 1) || octet_length(${name}) || ' ' || ifnull(${start}, '') AS BLOB)`;
-  return `iif(typeof(${name}) IN ('real', 'null'), ${name}, ${marked})`;
+  const isPlain = `CASE typeof(${name}) WHEN 'text' THEN octet_length(${name}) <= ${maxBytes} WHEN 'blob' THEN 0
+    WHEN 'integer' THEN ${name} BETWEEN ${Number.MIN_SAFE_INTEGER} AND ${Number.MAX_SAFE_INTEGER} ELSE 1 END`;
+  return `iif(${isPlain}, ${name}, ${marked})`;
 }
 
 function cellOf(marked: Exact): Cell {
@@ -109,8 +141,10 @@ function cellOf(marked: Exact): Cell {
   if (typeof marked === "number" && Math.abs(marked) > Number.MAX_SAFE_INTEGER) {
     return { type: "real", text: marked.toExponential().replace("Infinity", "9e999") };
   }
-  if (marked === null || typeof marked === "number") return marked;
-  const all = new Uint8Array(marked as ArrayBuffer);
+  if (typeof marked === "bigint") return Number(marked);
+  if (marked === null || typeof marked !== "object") return marked;
+  if (marked instanceof RawText) return { type: "raw_text", text: marked.bytes.toHex() };
+  const all = new Uint8Array(marked);
   const space = all.indexOf(" ".charCodeAt(0));
   const [head, bytes] = [String.fromCharCode(...all.subarray(0, space)), all.subarray(space + 1)];
   const size = Number(head.slice(1));
@@ -118,8 +152,7 @@ function cellOf(marked: Exact): Cell {
   if (head.startsWith("b")) return { type: "blob", text: bytes.toHex(), ...cut };
   const text = textOf(bytes, cut !== false);
   if (text === undefined) return { type: "raw_text", text: bytes.toHex(), ...cut };
-  if (head.startsWith("i")) return Number.isSafeInteger(Number(text)) ? Number(text) : { type: "integer", text };
-  return cut === false ? text : { type: "text", text, ...cut };
+  return { type: head.startsWith("i") ? "integer" : "text", text, ...cut };
 }
 
 /** @param isCut whether the last character may be incomplete */

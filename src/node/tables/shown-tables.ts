@@ -6,7 +6,7 @@ import { isVirtual, machineTables, moduleOf, readSetAside, storesRows } from "..
 import { affinityOf, type ReadColumn } from "../../support/sql/exact.ts";
 import { isShownName } from "../../support/sql/own-names.ts";
 import { InvalidScan, maxExaminedRows, type OrderPart } from "./row-scan.ts";
-import { quoted, readSchema, readShape, type SchemaEntry } from "../../support/sql/table-shape.ts";
+import { quoted, readSchema, type SchemaEntry, shapeReader, type TableShape } from "../../support/sql/table-shape.ts";
 import { folded } from "../../support/sql/tokens.ts";
 
 export interface ShownColumn extends ReadColumn {
@@ -45,13 +45,13 @@ type PartRow = {
 const maxCounted = 1000;
 
 export function listTables(sql: Sql): readonly TableSummary[] {
-  const entries = shownEntries(sql);
+  const { entries, describe } = readShown(sql);
   const most = Math.min(maxCounted, Math.floor((4 * maxExaminedRows) / entries.length));
   return entries.map((entry) => {
     const [{ name }, kind] = [entry, kindOf(entry)];
     // The columns of a view are known only once it is compiled, which can fail.
     if (kind !== "table") return { name, kind, columns: [], rows: null, more: false };
-    const { columns, accesses } = describe(sql, entry);
+    const { columns, accesses } = describe(entry);
     const select = `SELECT count(*) AS count FROM (SELECT 1 FROM ${accesses[0].source} LIMIT ?)`;
     const count = sql.exec<{ count: number }>(select, most + 1).toArray()[0]?.count ?? 0;
     const titles = columns.map(({ title, type }) => ({ name: title, type }));
@@ -59,11 +59,17 @@ export function listTables(sql: Sql): readonly TableSummary[] {
   });
 }
 
-/** @throws an `InvalidScan` that lists the tables, unless this one has rows to show */
-export function findTable(sql: Sql, name: string): ShownTable {
-  const entries = shownEntries(sql);
-  const entry = entries.find((one) => folded(one.name) === folded(name));
-  if (entry !== undefined && kindOf(entry) === "table") return describe(sql, entry);
+/** Returns a function that finds a table. It throws an `InvalidScan` that lists the tables, unless this one has rows to show. */
+export function tableFinder(sql: Sql): (name: string) => ShownTable {
+  const { entries, describe } = readShown(sql);
+  const byName = new Map(entries.map((entry) => [folded(entry.name), entry]));
+  return (name) => {
+    const entry = byName.get(folded(name));
+    return entry !== undefined && kindOf(entry) === "table" ? describe(entry) : refuseTable(name, entry, entries);
+  };
+}
+
+function refuseTable(name: string, entry: SchemaEntry | undefined, entries: readonly SchemaEntry[]): never {
   const tables = namesOf(entries.filter((one) => kindOf(one) === "table").map((one) => one.name));
   if (entry === undefined) {
     throw new InvalidScan(`There is no table ${JSON.stringify(name)}. The tables are: ${tables}.`);
@@ -86,15 +92,17 @@ function namesOf(names: readonly string[]): string {
   return names.map((name) => (/^\w+$/.test(name) ? name : JSON.stringify(name))).join(", ") || "none";
 }
 
-function shownEntries(sql: Sql): readonly SchemaEntry[] {
-  const ordinary = new Set(machineTables(sql));
-  return readSchema(sql)
+function readShown(sql: Sql): { entries: readonly SchemaEntry[]; describe: (entry: SchemaEntry) => ShownTable } {
+  const [ordinary, schema] = [new Set(machineTables(sql)), readSchema(sql)];
+  const shapeOf = shapeReader(sql, schema);
+  const entries = schema
     .filter(
       (entry) => entry.type === "view" || isVirtual(entry) || (entry.type === "table" && ordinary.has(entry.name)),
     )
     .filter(({ name }) => isShownName(name))
     .concat(readSetAside(sql).flatMap((name) => readSchema(sql, name)))
     .toSorted((one, other) => (one.name < other.name ? -1 : 1));
+  return { entries, describe: (entry) => describeTable(sql, entry, shapeOf) };
 }
 
 function kindOf(entry: SchemaEntry): TableSummary["kind"] {
@@ -102,11 +110,13 @@ function kindOf(entry: SchemaEntry): TableSummary["kind"] {
   return isVirtual(entry) && !storesRows(entry) ? "index" : "table";
 }
 
-function describe(sql: Sql, entry: SchemaEntry): ShownTable {
+function describeTable(sql: Sql, entry: SchemaEntry, shapeOf: (name: string) => TableShape): ShownTable {
   const select = `SELECT name, type, hidden, "notnull" AS is_required FROM pragma_table_xinfo(?) WHERE hidden <> 1`;
   const declared = sql.exec<ColumnRow>(select, entry.name).toArray();
   const columns = declared.map(({ name, type, hidden }) => columnOf(name, type, `t.${quoted(name)}`, hidden > 0));
-  return isVirtual(entry) ? describeVirtual(entry, columns) : describeOrdinary(sql, entry.name, declared, columns);
+  return isVirtual(entry)
+    ? describeVirtual(entry, columns)
+    : describeOrdinary(sql, shapeOf(entry.name), declared, columns);
 }
 
 function columnOf(title: string, type: string, name: string, isGenerated = false): ShownColumn {
@@ -130,11 +140,10 @@ function describeVirtual({ name, sql: created }: SchemaEntry, columns: readonly 
 
 function describeOrdinary(
   sql: Sql,
-  name: string,
+  { name, key, hasHiddenKey }: TableShape,
   declared: readonly ColumnRow[],
   columns: readonly ShownColumn[],
 ): ShownTable {
-  const { key, hasHiddenKey } = readShape(sql, name);
   const rowid = columnOf(key[0] ?? "", "INTEGER", `t.${quoted(key[0] ?? "")}`);
   const select = `SELECT i.name AS index_name, i.origin, c.cid, c.name, c.coll, c."desc", c.key
     FROM pragma_index_list(?) AS i, pragma_index_xinfo(i.name) AS c WHERE NOT i.partial ORDER BY i.name, c.seqno`;

@@ -19,8 +19,8 @@ import {
   mentionOfRow,
   quoted,
   readSchema,
-  readShape,
   type SchemaEntry,
+  shapeReader,
 } from "./table-shape.ts";
 
 export interface Definition {
@@ -151,8 +151,9 @@ export function readDefinitions(
   if (tables.length === 0) {
     return [{ table: placeholder, definition: " (none)", indexes: [`DROP TABLE ${quoted(placeholder)}`, ...rest] }];
   }
+  const shapeOf = shapeReader(sql, schema);
   return tables.map((table, at) => {
-    const { definition, indexes } = readShape(sql, table);
+    const { definition, indexes } = shapeOf(table);
     return { table, definition, indexes: at === tables.length - 1 ? [...indexes, ...rest] : indexes };
   });
 }

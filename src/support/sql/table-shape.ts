@@ -58,8 +58,13 @@ const maxKeyColumns = 32;
 export const mayFail = /->|\b(?:like|glob)\b|\b(?:json\w*|abs|hex|quote|unistr|zeroblob)\W*\(/i;
 const rowidNames = ["rowid", "_rowid_", "oid"];
 
-export function readShape(sql: Sql, name: string): TableShape {
-  const entries = readSchema(sql, name);
+/** Returns `readShape` for many tables. `sqlite_schema` has no index, so a search for each table would read all of it. */
+export function shapeReader(sql: Sql, schema = readSchema(sql)): (name: string) => TableShape {
+  const byTable = Map.groupBy(schema, ({ tbl_name: table }) => folded(table));
+  return (name) => readShape(sql, name, isLocalName(name) ? undefined : byTable.get(folded(name)));
+}
+
+export function readShape(sql: Sql, name: string, entries = readSchema(sql, name)): TableShape {
   const created = entries.find(({ type }) => type === "table")?.sql;
   if (created === undefined) throw new Error(`the table ${name} is missing`);
   const tokens = tokensOf(created);

@@ -41,7 +41,7 @@ export interface RowOptions extends TableOptions {
   readonly value?: string | number | undefined;
   /** `next` of the previous page. */
   readonly after?: string | undefined;
-  /** From 1 to 1,000. Default 100. */
+  /** From 1 to 5,000. Default 100. */
   readonly limit?: number | undefined;
   /** Longer values are cut. From 1 to 65,536. Default 1,024. */
   readonly value_bytes?: number | undefined;

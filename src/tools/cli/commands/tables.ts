@@ -1,7 +1,7 @@
 /** `tables` and `rows`: show the data of an object or a state machine, a page at a time. */
 
 import { type Command, InvalidArgumentError } from "commander";
-import type { RowOptions, RowPage, TableOrigin } from "../../../client/index.ts";
+import { type RaftAdmin, RaftError, type RowOptions, type RowPage, type TableOrigin } from "../../../client/index.ts";
 import { plural } from "../../../support/format.ts";
 import { cellText, rowCountText } from "../../shared/table-text.ts";
 import { type Context, contextOf, parseCount, parseName, parseSize } from "../context.ts";
@@ -18,7 +18,9 @@ interface RowFlags {
 }
 
 export const nodeHelp = "read this node's data, even if it is behind or in dispute";
-const maxPageRows = 1000;
+const maxPageRows = 5000;
+/** The most that a Worker of 0.10.0 accepts. */
+const formerPageRows = 1000;
 /** A table in a terminal stays readable with values of this size. */
 const shownValueBytes = 60;
 
@@ -72,20 +74,26 @@ async function printTables({ connection, output }: Context, node: string | undef
 }
 
 async function printRows({ connection, output }: Context, table: string, flags: RowFlags): Promise<void> {
-  const { where, all = false, node, limit = all ? maxPageRows : 100 } = flags;
+  const { where, all = false, node } = flags;
   const valueBytes = flags.valueSize ?? (output.isJson ? 65_536 : shownValueBytes);
-  let { after } = flags;
+  let { after, limit = all ? maxPageRows : 100 } = flags;
+  const read = (admin: RaftAdmin): Promise<RowPage> =>
+    admin.listRows(table, { ...where, after, limit, node, value_bytes: valueBytes }).catch((error: unknown) => {
+      const isRefused = error instanceof RaftError && error.code === "invalid_parameter";
+      if (!isRefused || flags.limit !== undefined || limit !== maxPageRows) throw error;
+      limit = formerPageRows;
+      return read(admin);
+    });
   let page: RowPage;
   let [warning, hasHeader]: [string | null, boolean] = [null, false];
   do {
-    const options = { ...where, after, limit, node, value_bytes: valueBytes };
-    page = await connection.administer((admin) => admin.listRows(table, options));
+    page = await connection.administer(read);
     if (page.warning !== warning) warn(output, page);
     ({ warning } = page);
     after = page.next ?? undefined;
     const { columns, rows } = page;
     if (output.isJson) {
-      for (const row of rows) await output.json(Object.fromEntries(columns.map((name, at) => [name, row[at]])));
+      await output.jsonLines(rows.map((row) => Object.fromEntries(columns.map((name, at) => [name, row[at]]))));
     } else if (rows.length > 0 || (!hasHeader && (!all || after === undefined))) {
       await output.table([columns, ...rows.map((row) => row.map(cellText))]);
       hasHeader = true;

@@ -42,8 +42,13 @@ export class Output {
 
   /** Prints a value as one line of JSON. */
   async json(value: unknown): Promise<void> {
-    const text = JSON.stringify(value);
-    await this.write(`${this.isTerminal ? visibleJson(text) : text}\n`);
+    await this.jsonLines([value]);
+  }
+
+  /** Prints each value as a line of JSON, with one write for all. */
+  async jsonLines(values: readonly unknown[]): Promise<void> {
+    const texts = values.map((value) => JSON.stringify(value));
+    await this.write(texts.map((text) => `${this.isTerminal ? visibleJson(text) : text}\n`).join(""));
   }
 
   /** Prints a message to standard error. */
