@@ -9,6 +9,7 @@ import {
   type Sql,
   type StateMachine,
 } from "../../src/index.ts";
+import type { Env } from "../../src/support/settings/env.ts";
 import { wrapNode, wrapReplicatedClasses, wrapWorker } from "../../src/tools/emulator/live/index.ts";
 import api, { KeyValueNode as ShippedNode } from "../../src/worker.ts";
 
@@ -76,19 +77,22 @@ class CounterClass extends ReplicatedObject {
 }
 
 wrapReplicatedClasses(wrapNode);
-export const [KeyValueNode, Counter] = [ShippedNode, CounterClass].map(wrapNode);
+export const [KeyValueNode, Counter] = [wrapNode(ShippedNode), wrapNode(CounterClass as never)];
+
+type Methods = Record<string, (...args: string[]) => Promise<void>>;
 
 const worker = {
   /** `/app/BINDING/name/method/argument` calls a group, and `/app/switch/name` turns a switch on. */
-  async fetch(request: Request, env: Record<string, DurableObjectNamespace>, ctx: ExecutionContext): Promise<Response> {
+  async fetch(request: Request, env: Env, ctx: ExecutionContext): Promise<Response> {
     const url = new URL(request.url);
     const [, first, binding = "", name = "", method = "", ...args] = url.pathname.split("/").map(decodeURIComponent);
     if (first !== "app") return await api.fetch(request, env, ctx);
     const options = { ctx, timeoutMs: Number(url.searchParams.get("timeoutMs") ?? 60_000) };
+    const nodes = Reflect.get(env, binding) as never;
     try {
       if (binding === "switch") switches.add(name);
-      else if (binding === "COUNTER") await raftGroup(env[binding]!, name, options).propose(method);
-      else await Reflect.get(replicas(env[binding] as never).get(name, options), method)(...args);
+      else if (binding === "COUNTER") await raftGroup(nodes, name, options).propose(method);
+      else await (replicas(nodes).get(name, options) as unknown as Methods)[method]?.(...args);
       return new Response(null, { status: 204 });
     } catch (error) {
       return new Response(String(error), { status: 500 });

@@ -159,7 +159,16 @@ const ofAdmin: Table<RaftAdmin> = {
   health: [[], { ...call, fresh: true }],
   listRegisteredGroups: [
     [],
-    { ...call, after: "ROOM/a", limit: 1, failing: true, failing_work: true, binding: "ROOM" },
+    {
+      ...call,
+      after: "ROOM/a",
+      limit: 1,
+      failing: true,
+      failing_work: true,
+      fresh: true,
+      names: true,
+      binding: "ROOM",
+    },
   ],
   ready: [[], call],
   metrics: [[], call],

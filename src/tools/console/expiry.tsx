@@ -53,25 +53,26 @@ export function Renewal({ token, entry, signIn, children }: Options): VNode {
     else signIn(next);
   };
   const ask = (): void => setTyped("");
-  const notice = entry.error !== undefined && entry.value !== undefined && (
-    <p class="notice bad" role="alert">
-      <b>{token === "" && !hasProxy ? "You have signed out in another tab." : "Your sign-in has expired."}</b> What you
-      see may be out of date.{" "}
-      {hasProxy ? (
-        <>
-          <a href={location.href} target="_blank" rel="noreferrer">
-            Sign in again in a new tab
-          </a>
-          , and then <Button onClick={retry}>Continue here</Button>
-        </>
-      ) : (
-        <Button onClick={ask}>Sign in again…</Button>
-      )}
-    </p>
-  );
+  const notice =
+    entry.error !== undefined && entry.value !== undefined ? (
+      <p class="notice bad" role="alert">
+        <b>{token === "" && !hasProxy ? "You have signed out in another tab." : "Your sign-in has expired."}</b> What
+        you see may be out of date.{" "}
+        {hasProxy ? (
+          <>
+            <a href={location.href} target="_blank" rel="noreferrer">
+              Sign in again in a new tab
+            </a>
+            , and then <Button onClick={retry}>Continue here</Button>
+          </>
+        ) : (
+          <Button onClick={ask}>Sign in again…</Button>
+        )}
+      </p>
+    ) : null;
   return (
     <SignInAgain.Provider value={hasProxy ? null : ask}>
-      {children(notice || null)}
+      {children(notice)}
       {typed !== null && (
         <Dialog title="Sign in again" action="Sign in" perform={perform} close={() => setTyped(null)}>
           <Field label="Token" isSecret value={typed} onInput={setTyped} required />

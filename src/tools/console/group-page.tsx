@@ -3,22 +3,24 @@
 import type { VNode } from "preact";
 import { useLayoutEffect, useRef } from "preact/hooks";
 import { hasCode } from "../../client/base/errors.ts";
-import { BackupsView } from "./backups.tsx";
 import { ClusterView } from "./cluster/view.tsx";
 import { CoordinationView } from "./coordination.tsx";
 import { shownName } from "./data/names.ts";
 import { DataView } from "./data/view.tsx";
-import { LiveView } from "./live/view.tsx";
 import { type Loaded, useLoaded } from "./loading.ts";
 import { ObjectBackups, objectOf } from "./objects/backups.tsx";
-import { TablesView } from "./objects/tables.tsx";
-import { WorkView } from "./objects/work.tsx";
+import { onDemand } from "./on-demand.tsx";
 import { Overview } from "./overview.tsx";
 import { Button, Problem, Progress, Waiting } from "./parts.tsx";
 import { defaultGroup, isAdmin, isBound, mayOpen, mayWrite } from "./rights.ts";
 import { linkTo, linkToGroup, type Route } from "./route.ts";
 import type { Session } from "./session.ts";
 import { useWork } from "./work.ts";
+
+const BackupsView = onDemand(async () => (await import("./backups.tsx")).BackupsView);
+const LiveView = onDemand(async () => (await import("./live/view.tsx")).LiveView);
+const TablesView = onDemand(async () => (await import("./objects/tables.tsx")).TablesView);
+const WorkView = onDemand(async () => (await import("./objects/work.tsx")).WorkView);
 
 /** What a name stands for. An `absent` group has only backups, such as those of an earlier deployment. */
 export type Found = "store" | "object" | "machine" | "deleted" | "absent" | "missing";

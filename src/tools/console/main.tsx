@@ -13,6 +13,7 @@ import { GroupsView } from "./groups/view.tsx";
 import { hasQuestions, mayLeave } from "./leaving.ts";
 import { hasStage } from "./live/stage.ts";
 import { useLoaded } from "./loading.ts";
+import { onDemand } from "./on-demand.tsx";
 import { type Route, useRoute } from "./route.ts";
 import {
   allRights,
@@ -25,7 +26,8 @@ import {
   type Rights,
 } from "./rights.ts";
 import { clearToken, onSignOut, readToken, Session } from "./session.ts";
-import { TokensView } from "./tokens.tsx";
+
+const TokensView = onDemand(async () => (await import("./tokens.tsx")).TokensView);
 
 /** A sign-out begins a new visit, which has nothing of what the former one has loaded. */
 function Console(): VNode {
@@ -82,8 +84,9 @@ function Page({ session, route, hasStore, hasGroup, notice, signOut }: PageOptio
   const content = (): VNode => {
     if (!mayOpen(rights, route.view) || !coversGroup(rights, group)) return <Refusal rights={rights} group={group} />;
     if (route.view === "groups") return <GroupsView session={session} />;
-    if (route.view === "tokens")
+    if (route.view === "tokens") {
       return <TokensView session={isBound(group) ? new Session(session.token, defaultGroup, rights) : session} />;
+    }
     return <GroupPage key={group} {...{ session, route, found, isLive }} />;
   };
   return (

@@ -4,7 +4,7 @@ import type { ComponentChildren, VNode } from "preact";
 import { useRef, useState } from "preact/hooks";
 import { Button } from "./parts.tsx";
 
-export interface Pages<Cursor> {
+export interface Pager<Cursor> {
   /** Where the present page begins. Undefined on the first one. */
   readonly after: Cursor | undefined;
   readonly forward: (next: Cursor) => void;
@@ -12,7 +12,7 @@ export interface Pages<Cursor> {
   readonly reset: () => void;
 }
 
-export function usePages<Cursor = string>(): Pages<Cursor> {
+export function usePager<Cursor = string>(): Pager<Cursor> {
   const [cursors, setCursors] = useState<readonly Cursor[]>([]);
   return {
     after: cursors.at(-1),
@@ -23,7 +23,7 @@ export function usePages<Cursor = string>(): Pages<Cursor> {
 }
 
 interface Options<Cursor> {
-  readonly pages: Pages<Cursor>;
+  readonly pages: Pager<Cursor>;
   /** Null on the last page, and while a page is loading. */
   readonly next: Cursor | null;
   readonly children: ComponentChildren;

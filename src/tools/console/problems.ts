@@ -59,8 +59,9 @@ export function messageOf(error: unknown): string {
   if (!(error instanceof RaftError)) return error instanceof Error ? error.message : String(error);
   const words = errorWords[error.code];
   const text = typeof words === "function" ? words(error.facts) : words;
-  if (text === undefined)
+  if (text === undefined) {
     return error.code.startsWith("invalid_") ? inFormWords(serverMessageOf(error)) : serverMessageOf(error);
+  }
   return error.ambiguous ? `${text} The action may have taken effect.` : text;
 }
 

@@ -75,7 +75,7 @@ describe.skipIf(isBrowserMissing)("with the store, objects and a state machine",
 
   beforeAll(async () => {
     await create([ada], [longName], ["USER/u1"], ["USER/u58"], ["COUNTER/visits", "1"]);
-    await vi.waitFor(async () => expect((await admin().listObjects("USER")).objects).toHaveLength(4), patience);
+    await vi.waitUntil(async () => (await admin().listObjects("USER")).objects.length === 4, patience);
   });
 
   test("one list finds each kind by its real name, and its page has the tabs that fit", async () => {
@@ -84,16 +84,12 @@ describe.skipIf(isBrowserMissing)("with the store, objects and a state machine",
     await rowOf(page, "COUNTER/visits").getByText("state machine").waitFor();
     await rowOf(page, ada).getByText("healthy").waitFor();
     expect(await page.getByText("sha256").count()).toBe(0);
-    const lines = await rowOf(page, longName)
-      .getByRole("cell")
-      .evaluateAll((cells) =>
-        cells.map((cell) => {
-          const text = cell.ownerDocument.createRange();
-          text.selectNodeContents(cell);
-          return text.getBoundingClientRect().height < 40;
-        }),
-      );
-    expect(lines).not.toContain(false);
+    const tallest = await page.evaluate<number>(`Math.max(...[...document.querySelectorAll("td")].map((cell) => {
+      const text = document.createRange();
+      text.selectNodeContents(cell);
+      return text.getBoundingClientRect().height;
+    }))`);
+    expect(tallest, "a long name leaves each other cell one line").toBeLessThan(40);
     await expectFinished(page);
     await page.getByRole("button", { name: "Next" }).press("Enter");
     await link(page, "USER/u58").waitFor();
@@ -143,13 +139,13 @@ describe.skipIf(isBrowserMissing)("with the store, objects and a state machine",
       },
     });
     await page.getByRole("searchbox").fill("zeb");
-    await link(rowOf(page, "zebra"), "no majority").waitFor();
+    expect(await link(rowOf(page, "zebra"), "no majority").getAttribute("href")).toBe("#/cluster?group=zebra");
     await setFault("zebra", ["n1", "n2"], null);
   });
 
   test("a finding leads to the pending work, which can be retried and cancelled", async () => {
     await call(ada, "plan");
-    const page = await open("#/overview?group=" + ada, phone);
+    const page = await open(`#/overview?group=${ada}`, phone);
     await expect.poll(async () => (await admin(ada).status()).health.level, patience).toBe("warning");
     await press(page, "Refresh");
     await link(page, "See its pending work").click();
@@ -246,7 +242,7 @@ describe.skipIf(isBrowserMissing)("with the store, objects and a state machine",
     await page.getByText(/^2 rows of/).waitFor();
     await call("USER/u1", "keep");
     await page.evaluate('location.hash = "#/tables?group=USER/u1&table=replicated_values&column=value&value=x"');
-    await page.getByText("Choose “contains” for stored values").waitFor();
+    expect(await page.getByRole("alert").textContent()).toContain("Choose “contains” for stored values");
   });
 
   test("an expired token gets a secret that works, and a refusal names the field by its label", async () => {

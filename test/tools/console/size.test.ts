@@ -6,11 +6,22 @@ import { expect, test } from "vitest";
 import { bundleConsole, consoleModule, labFile, withLab } from "../../../scripts/lib/console.ts";
 import { projectPath } from "../../support/source-tree.ts";
 
-test("the console loads less than 100 kB, compressed, until it draws a chart", async () => {
-  const loaded = [...(await bundleConsole())].filter(([path]) => !/licenses|uPlot/.test(path));
-  const sizes = loaded.map(([, { text }]) => gzipSync(text).length);
-  expect(sizes.length).toBeGreaterThan(1);
-  expect(sizes.reduce((sum, size) => sum + size)).toBeLessThan(100_000);
+test("the console loads less than 100 kB, compressed, for any one view, until it draws a chart", async () => {
+  const files = await bundleConsole();
+  const importsOf = (path: string, form: RegExp): string[] =>
+    Array.from(files.get(path)?.text.matchAll(form) ?? [], ([, name]) => `/console/${name}`);
+  const withImports = (path: string): string[] => [
+    path,
+    ...importsOf(path, /(?:from|import)"\.\/([^"]+)"/g).flatMap(withImports),
+  ];
+  const views = importsOf("/console/app.js", /import\("\.\/(?!uPlot)([^"]+)"\)/g);
+  const first = ["index.html", "app.js", "app.css", "icon.svg"].map((name) => `/console/${name}`);
+  const loads = views.map((view) => new Set([...first, view].flatMap(withImports)));
+  expect(
+    [...files.keys()].filter((path) => !/licenses|uPlot/.test(path) && !loads.some((load) => load.has(path))),
+  ).toEqual([]);
+  const sizes = loads.map((load) => [...load].reduce((sum, path) => sum + gzipSync(files.get(path)!.text).length, 0));
+  expect(Math.max(...sizes)).toBeLessThan(100_000);
 });
 
 test("the console's script points to a file with the licences of its libraries", async () => {

@@ -21,7 +21,7 @@ export interface Listed {
   readonly hasFailingWork?: boolean;
 }
 
-export interface Listing {
+export interface GroupListing {
   readonly groups: readonly Listed[];
   readonly hasStore: boolean;
   /** Whether a source has more groups than were read. */
@@ -34,7 +34,7 @@ const limit = 1000;
 const maxAsked = 20;
 
 /** One source that fails must not hide the others. @param isWhole whether to read more than one page of each source */
-export async function readListing(admin: RaftAdmin, isWhole: boolean): Promise<Listing> {
+export async function readListing(admin: RaftAdmin, isWhole: boolean): Promise<GroupListing> {
   const gaps = new Set<string>();
   let isCut = false;
   const read = async <Item>(

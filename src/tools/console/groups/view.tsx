@@ -10,7 +10,7 @@ import { matchesName, shownName } from "../data/names.ts";
 import { Freshness, useIsOld } from "../freshness.tsx";
 import { useLoaded } from "../loading.ts";
 import { stateWords } from "../objects/backups.tsx";
-import { Paged, usePages } from "../pager.tsx";
+import { Paged, usePager } from "../pager.tsx";
 import { Button, Filter, Problem, Waiting } from "../parts.tsx";
 import { defaultGroup } from "../rights.ts";
 import { linkToGroup } from "../route.ts";
@@ -28,7 +28,7 @@ const kindWords = { object: "object", machine: "state machine" };
 type OpenDialog = { readonly kind: "new" } | { readonly kind: "limits" | "delete"; readonly group: string };
 
 export function GroupsView({ session }: { readonly session: Session }): VNode {
-  const pages = usePages<number>();
+  const pages = usePager<number>();
   const [filter, setFilter] = useState("");
   const [isOnlyUnwell, setOnlyUnwell] = useState(false);
   const [isWhole, setWhole] = useState(false);
@@ -45,11 +45,7 @@ export function GroupsView({ session }: { readonly session: Session }): VNode {
     listing.reload();
     survey.reload();
   };
-  const matches = all.filter(
-    (one) =>
-      (filter === "" || matchesName(filter, one.name) || one.id.endsWith(filter)) &&
-      (!isOnlyUnwell || troubleOf(one, survey.value)),
-  );
+  const matches = all.filter((one) => isNamed(one, filter) && (!isOnlyUnwell || Boolean(troubleOf(one, survey.value))));
   const from = (pages.after ?? 0) < matches.length ? (pages.after ?? 0) : 0;
   const shown = matches.slice(from, from + pageGroups);
   const asked = shown.flatMap((one) => (one.binding === null && one.state === "present" ? [one.name] : []));
@@ -161,6 +157,11 @@ export function GroupsView({ session }: { readonly session: Session }): VNode {
       {dialog?.kind === "delete" && <DeleteGroup session={session} group={dialog.group} done={deleted} close={close} />}
     </section>
   );
+}
+
+/** Logs and alerts name some objects by their hash, so that finds them too. */
+function isNamed({ id, name }: Listed, typed: string): boolean {
+  return typed === "" || matchesName(typed, name) || (typed.includes("sha256.") && id.includes(typed));
 }
 
 function stateOf(status: GroupState | null | undefined, trouble: Trouble | null | undefined): string | null {

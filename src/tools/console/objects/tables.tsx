@@ -8,7 +8,7 @@ import { cellText, rowCountText } from "../../shared/table-text.ts";
 import { shownText } from "../data/names.ts";
 import { Freshness } from "../freshness.tsx";
 import { useLoaded } from "../loading.ts";
-import { Paged, usePages } from "../pager.tsx";
+import { Paged, usePager } from "../pager.tsx";
 import { Filter, Waiting } from "../parts.tsx";
 import { go, linkTo, type Route } from "../route.ts";
 import type { Session } from "../session.ts";
@@ -99,7 +99,7 @@ interface RowsOptions {
 
 function Rows({ admin, table, columns, choice }: RowsOptions): VNode {
   const { group, node, column, operator = "=", value } = choice;
-  const pages = usePages();
+  const pages = usePager();
   const [typed, setTyped] = useState({ column, operator, value: value ?? "" });
   const filter = value === undefined ? {} : ({ column, operator, value } as RowOptions);
   const { after } = pages;

@@ -7,7 +7,7 @@ import { formatTime, plural } from "../../../support/format.ts";
 import { shownText } from "../data/names.ts";
 import { Freshness } from "../freshness.tsx";
 import { useLoaded } from "../loading.ts";
-import { Paged, usePages } from "../pager.tsx";
+import { Paged, usePager } from "../pager.tsx";
 import { Button, Dialog, Problem, Progress, Waiting } from "../parts.tsx";
 import type { Session } from "../session.ts";
 import { Table } from "../table.tsx";
@@ -36,7 +36,7 @@ const hasFailed = ({ state }: WorkEntry): boolean => state === "failing" || stat
 /** Each request loads the object's nodes into memory, so this view polls only for a moment after an action. */
 export function WorkView({ session }: { readonly session: Session }): VNode {
   const { admin } = session;
-  const pages = usePages();
+  const pages = usePager();
   const [failing, setFailing] = useState(false);
   const [cancelled, setCancelled] = useState<WorkEntry | "all" | null>(null);
   const [inspected, setInspected] = useState<WorkEntry | null>(null);
