@@ -9,7 +9,6 @@ import { labPath } from "../src/deployment/admin-routes/console.ts";
 import { launchBrowser } from "./lib/browser.ts";
 import { projectPath } from "./lib/deployment.ts";
 import { startLocalCluster } from "./lib/local-cluster.ts";
-import { startRooms, visitRoom } from "./lib/rooms.ts";
 
 const pictures = resolve(projectPath, "docs/images");
 const folder = mkdtempSync(join(tmpdir(), "durable-raft-screenshots-"));
@@ -48,7 +47,7 @@ try {
     await page.getByRole("button", { name: "History" }).click();
     await sleep(1000);
   });
-  await takeObject();
+  await takeGroups();
   const lab = new URL(labPath, cluster.url).href;
   await take("laboratory", "story=figure-8-d&scene=27&broken=1", "light", () => sleep(200), lab);
 } finally {
@@ -72,19 +71,28 @@ async function take(
   await page.close();
 }
 
-async function takeObject(): Promise<void> {
-  const rooms = await startRooms({ statePath: join(folder, "rooms") });
-  const address = `${rooms.url.href}raft/`;
+async function takeGroups(): Promise<void> {
+  const other = await startLocalCluster({
+    entry: "scripts/live/groups.ts",
+    objects: { DURABLE_RAFT_PLAIN_OBJECT: "PlainObject", USER: "User", COUNTER: "Counter" },
+    withConsole: true,
+    statePath: join(folder, "groups"),
+  });
+  const post = (path: string): Promise<Response> => fetch(new URL(path, other.url), { method: "POST" });
   try {
-    for (const text of ["Hello", "Welcome"]) {
-      await visitRoom(rooms, "lobby", text.repeat(5000));
-      await fetch(`${address}v1/objects/ROOM/backups?name=lobby`, { method: "POST" });
-      await sleep(1000);
+    await other.untilReady(20_000);
+    await fetch(new URL("/v1/groups/orders/kv/first", other.url), { method: "PUT", body: "1" });
+    for (const call of ["USER/ada@example.com/plan", "USER/grace@example.com/note/hello", "COUNTER/visits/1"]) {
+      await post(`/app/${call}`);
     }
-    await visitRoom(rooms, "lobby", "Goodbye");
-    await take("console-object", "/backups?group=ROOM/lobby", "light", () => sleep(1500), address);
+    for (const path of ["groups/orders/backups", "objects/USER/backups?name=grace@example.com"]) {
+      await post(`/v1/${path}`);
+    }
+    await sleep(2000);
+    await take("console-groups", "/groups", "light", () => sleep(2500), other.url.href);
+    await take("console-work", "/work?group=USER/ada@example.com", "light", () => sleep(1500), other.url.href);
   } finally {
-    await rooms.stop();
+    await other.stop();
   }
 }
 
