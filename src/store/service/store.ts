@@ -6,6 +6,7 @@
  * be applied twice.
  */
 
+import { seriesNamed } from "../../client/transport/numbered-keys.ts";
 import { encodeCommand } from "../model/command-codec.ts";
 import { encodeQuery } from "../model/query-codec.ts";
 import { maxResponseBytes } from "../model/limits.ts";
@@ -72,9 +73,9 @@ export interface Repetition {
   readonly harmless?: boolean;
 }
 
-/** For a command that the Worker repeats by itself, although its client has sent no idempotency key. */
+/** For a command that the Worker repeats by itself, although its client has sent no idempotency key. Numbered keys share rows. */
 export function exactlyOnce(): Repetition {
-  return { idempotencyKey: crypto.randomUUID() };
+  return { idempotencyKey: seriesNamed("worker").next("run") };
 }
 
 /** Builds a command in which points in time are durations from `nowMs` on. Throws an `ApiError` for invalid input. */
