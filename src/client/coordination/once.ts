@@ -6,6 +6,8 @@
  * missing, the caller tries to "claim" it, by creating it with an empty value and a lease, and then runs the work and
  * stores the outcome in its place. If it is claimed, the caller watches it. A caller that dies loses its lease, which
  * deletes the claim, so another caller runs the work.
+ *
+ * The read only saves the claim of a key that exists. So a program whose names are all new leaves it out.
  */
 
 import type { Api } from "../transport/api.ts";
@@ -20,6 +22,7 @@ import { failedOutcome, outcomeOf, resultIn } from "./once-outcome.ts";
 import { endOf, contend, isNested, untilUnnested, type Work } from "./place.ts";
 import type { Entry, GetOperationResult } from "../base/types.ts";
 import { untilChanged } from "./waiting.ts";
+import { seriesOf } from "../transport/numbered-keys.ts";
 import { transact } from "../keys/writing.ts";
 
 export interface OnceOptions {
@@ -34,6 +37,10 @@ export interface OnceOptions {
 }
 
 const retryMs = 2000;
+/** After so many new names in a row, a call begins with its claim. A refused claim costs about three times what the read does. */
+const minNewNames = 8;
+/** How many calls in a row have run their work. A Worker makes a client in each request, so this is kept by its series of keys. */
+const newNames = new WeakMap<object, number>();
 
 export async function once<Result>(api: Api, name: string, given: OnceOptions, work: Work<Result>): Promise<Result> {
   const { waitMs, ...options } = checked(given, ["ttlMs", "leaseTtlMs", "waitMs", "signal"]);
@@ -43,9 +50,16 @@ export async function once<Result>(api: Api, name: string, given: OnceOptions, w
   const [key, endMs, { signal }] = [`${prefixOf(name)}once`, endOf(waitMs), options];
   const wanted = { kind: "once", name, endMs } as const;
   if (isNested(api, wanted)) await untilUnnested(api, wanted, signal);
+  const series = seriesOf(api.server);
+  if ((newNames.get(series) ?? 0) >= minNewNames) {
+    const outcome = await run(api, name, options, work, true);
+    if (outcome !== "") return resultIn(outcome) as Result;
+    newNames.delete(series);
+  }
   for (;;) {
     const { results, revision } = await transact(api, { success: [{ get: { key } }] }, { signal });
     const [entry] = (results[0] as GetOperationResult).entries;
+    newNames.set(series, entry === undefined ? (newNames.get(series) ?? 0) + 1 : 0);
     let outcome = entry === undefined ? await run(api, name, options, work) : outcomeIn(entry);
     if (entry !== undefined && outcome === "") {
       if (Date.now() >= endMs) throw new RaftError("lock_held", "Another caller is running the work.");
@@ -70,15 +84,19 @@ function outcomeIn({ value, metadata }: Entry): string {
 /**
  * Claims the key, runs the work, and returns the outcome that it has stored. Returns an empty string if another caller
  * has claimed the key first.
+ *
+ * @param isUnread whether the key may have an outcome, which a caller gets even if the store refuses all claims
  */
 async function run(
   api: Api,
   name: string,
   { ttlMs, leaseTtlMs = defaultTtlMs, ...options }: OnceOptions,
   work: Work<unknown>,
+  isUnread = false,
 ): Promise<string> {
-  let stored = "";
+  let [stored, mayRead] = ["", isUnread];
   const held = async (claim: KeptPlace, keeper: Keeper): Promise<void> => {
+    mayRead = false;
     // Keys that the work has attached to the lease must be deleted before the call returns. So the call waits for the
     // revocation, but only if the work has read the lease's id.
     let afterSuccess: Keeper["revocation"] = "background";
@@ -99,7 +117,7 @@ async function run(
     await contend(api, { kind: "once", name, endMs: 0 }, { ...options, ttlMs: leaseTtlMs }, { held, refused() {} });
   } catch (error) {
     // A stored result proves that no other caller has taken over, whatever the clock says about the lease.
-    if (stored === "") throw error;
+    if (stored === "" && !mayRead) throw error;
   }
   return stored;
 }

@@ -129,6 +129,38 @@ test("once returns sums, entries and bytes to every caller, and ends the keys of
     }
   }));
 
+test.each([false, true])("after new names, once claims without a read, and still finds a result (full: %s)", (isFull) =>
+  inProject({}, async (project) => {
+    const state = { reads: 0, refuses: false };
+    const error = { code: "store_full", message: "Full.", ambiguous: false };
+    const raft = clientOf(project, async (send, url, init) => {
+      if (state.refuses && url.includes("/place")) return Response.json({ error }, { status: 507 });
+      if (url.includes("/txn") && (await new Response(init.body).text()).includes('"get"')) state.reads += 1;
+      return await send(url, init);
+    });
+    for (let job = 0; job < 20; job += 1) expect(await raft.once(`job ${job}`, () => job)).toBe(job);
+    const failing = vi.fn<() => Promise<never>>(() => Promise.reject(new Error("failed")));
+    await expect(raft.once("failing", failing)).rejects.toThrow("failed");
+    expect([state.reads, failing.mock.calls.length]).toEqual([8, 1]);
+    state.refuses = isFull;
+    for (const job of [3, 4]) expect(await raft.once(`job ${job}`, () => -1)).toBe(job);
+    expect(state.reads).toBe(10);
+    expect((await project.ask("weur", "GET", "leases")).json).toMatchObject({ leases: [] });
+  }),
+);
+
+test("unlocks share the rows of their idempotency keys", () =>
+  inProject({}, async (project) => {
+    const raft = clientOf(project);
+    for (let call = 0; call < 20; call += 1) {
+      const held = await raft.lock("l");
+      expect(held.held && (await raft.unlock("l", { token: held.token }))).toBe(true);
+    }
+    expect(
+      project.object(`default/${project.leader()}`).sql.exec("SELECT 1 FROM kv_remembered").toArray(),
+    ).toHaveLength(1);
+  }));
+
 test("once refuses an empty name", () =>
   inProject({}, async (project) => {
     await expect(clientOf(project).once("", () => 1)).rejects.toMatchObject({ code: "invalid_name" });
