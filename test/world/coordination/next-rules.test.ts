@@ -24,8 +24,8 @@ test.each(both)("a revocation says the same of its holder through any two Worker
       if (isLost === true) await ask("DELETE", `locks/l?token=${token}`);
       for (const worker of [first, second]) {
         useNext(worker === true);
-        const { json } = await ask("DELETE", `leases/${id}?key=${encodeURIComponent(key)}&token=${token}`, `key ${id}`);
-        expect(json).toMatchObject({ held: isLost === false });
+        const reply = await ask("DELETE", `leases/${id}?key=${encodeURIComponent(key)}&token=${token}`, `key ${id}`);
+        expect(reply.json).toMatchObject({ held: isLost === false });
       }
     }
     const runs = project.object("default/n1").sql.exec("SELECT 1 FROM kv_leases WHERE id = '+'").toArray();
