@@ -110,7 +110,8 @@ export class Commands {
     leases.isSharing = supports(at.rules, "leaseRuns");
     pastLeases.isKeeping = supports(at.rules, "pastLeases");
     const next = meta.lastPosition + 1;
-    const { result, hasEffect, unread = [] } = this.perform(body, at, maxAnswerBytes);
+    const perform = (): CommandEffect => this.perform(body, at, maxAnswerBytes);
+    const { result, hasEffect, unread = [] } = this.compaction.during(supports(at.rules, "overwrites"), perform);
     // If the command has taken positions in the history, its author is recorded for them. That includes positions that
     // a large deletion has reserved.
     if (meta.lastPosition >= next) authors.record(at.origin?.author ?? noAuthor, next);
@@ -138,7 +139,7 @@ export class Commands {
       case "txn":
         return this.txn(body, at, maxAnswerBytes);
       case "compact": {
-        const refusal = this.compaction.compact(body.revision, isBounded(at));
+        const refusal = this.compaction.compact(body.revision, isBounded(at), supports(at.rules, "overwrites"));
         return refusal === null ? { result: { status: "compacted" }, hasEffect: true } : refused(refusal);
       }
       case "leaseGrant":
@@ -292,7 +293,9 @@ export class Commands {
     }
     const hasExpired = this.sessions.expire(timeMs, maxBytes);
     const hasDeleted = ended < maxKeys && keyBytes < maxDeletedKeyBytes && this.parts.largeDeletions.step(at.rules) > 0;
-    const hasCompacted = !hasDeleted && this.compaction.step(isBounded(at));
+    // A command that ends leases leaves a small compaction to the rows of their keys.
+    const isLeft = supports(at.rules, "overwrites") && expired.length > 0 && this.compaction.isSmall;
+    const hasCompacted = !hasDeleted && !isLeft && this.compaction.step(isBounded(at));
     const { index, deletedRows } = this.parts;
     const hasWritten = expired.length > 0 || hasExpired || hasDeleted || hasCompacted;
     const converts = !hasWritten && index.tables.isConverting;

@@ -342,9 +342,7 @@ export class KeyValueMachine implements HostedMachine {
     // Under load a compaction may be due again at once, and it deletes nothing before the pending deletions are written.
     const compactionMs = this.parts.pending.isEmpty ? this.autoCompaction.dueMs : null;
     const isCompaction = compactionMs !== null && compactionMs <= (this.ownTimerMs ?? compactionMs);
-    const { graceMs } = this;
-    const timer: CommandBody = { kind: "timer", ...(graceMs > 0 && { graceMs }) };
-    const body = isCompaction ? { kind: "compact" as const, revision: this.autoCompaction.target } : timer;
+    const body = isCompaction ? { kind: "compact" as const, revision: this.autoCompaction.target } : this.timerBody;
     return encodeCommand({ body, idempotency: null });
   }
 
@@ -397,10 +395,12 @@ export class KeyValueMachine implements HostedMachine {
     return this.isKnown(command, timeMs) ? 0 : this.growth.nextBytes(command, maxResultBytes);
   }
 
-  changedBytes(bytes: Uint8Array, { timeMs }: LeaderView): number {
+  changedBytes(bytes: Uint8Array, { timeMs, rules }: LeaderView): number {
     const body = this.decode(bytes)?.body;
     const endsSessions = (this.sessions.nextExpiryMs ?? Number.POSITIVE_INFINITY) <= timeMs;
-    return body === undefined ? 0 : this.growth.changedBytes(body, timeMs, this.hasSteps, endsSessions);
+    if (body === undefined) return 0;
+    const overwritten = supports(rules, "overwrites") ? this.growth.overwrittenBytes(body, timeMs) : 0;
+    return overwritten + this.growth.changedBytes(body, timeMs, this.hasSteps, endsSessions);
   }
 
   deferredBytes(): number {
@@ -408,6 +408,7 @@ export class KeyValueMachine implements HostedMachine {
   }
 
   spaceCommand(isFull = false, view?: LeaderView): Uint8Array | null {
+    if (this.overwritesUntilMs !== null) return encodeCommand({ body: this.timerBody, idempotency: null });
     const body = this.spareData.next(isFull, view ?? { timeMs: this.parts.meta.timeMs, rules: newestRules });
     return body === null ? null : encodeCommand({ body, idempotency: null });
   }
@@ -537,9 +538,22 @@ export class KeyValueMachine implements HostedMachine {
     return supports(rules, "deletedApart") && !this.parts.index.tables.isApart;
   }
 
+  /** Until when no timer is due for the steps of the compaction, because writes do its work. Null if one is due now. */
+  private get overwritesUntilMs(): number | null {
+    const { compaction, parts } = this;
+    const mayWait = supports(this.rules, "overwrites") && compaction.hasRows && compaction.isSmall;
+    const untilMs = mayWait && !parts.index.tables.isConverting ? this.autoCompaction.overwritesUntilMs : null;
+    return untilMs !== null && untilMs > parts.meta.timeMs ? untilMs : null;
+  }
+
+  private get timerBody(): CommandBody {
+    const { graceMs } = this;
+    return { kind: "timer", ...(graceMs > 0 && { graceMs }) };
+  }
+
   /** The next time at which a timer command has an effect. */
   private get ownTimerMs(): number | null {
-    const workMs = this.hasSteps ? this.parts.meta.timeMs : null;
+    const workMs = this.hasSteps ? (this.overwritesUntilMs ?? this.parts.meta.timeMs) : null;
     const times = [workMs, this.leaseTimerMs, this.sessions.nextExpiryMs].filter((time) => time !== null);
     return times.length === 0 ? null : Math.min(...times);
   }

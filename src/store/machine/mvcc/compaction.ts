@@ -8,6 +8,7 @@
  */
 
 import type { StoreRefusal } from "../../model/model.ts";
+import { DeadRows } from "./dead-rows.ts";
 import type { Change } from "./history.ts";
 import { raiseNumbers } from "../schema.ts";
 import type { StoreParts } from "../store-parts.ts";
@@ -24,6 +25,8 @@ interface StepLimits {
 const stepLimits: StepLimits = { rows: 256, bytes: 4 * 1024 * 1024 };
 /** The limits for log entries with rules before `boundedRules`, which must keep their effect. */
 const formerStepLimits: StepLimits = { rows: 1024, bytes: Number.POSITIVE_INFINITY };
+/** Writes keep up with a compaction while its unchecked rows are at most this part of the later ones. A rule of the state. */
+const smallShare = 1 / 4;
 
 /**
  * A compaction takes effect at once for readers, and deletes rows step by step. It checks each row before the compacted
@@ -33,10 +36,13 @@ const formerStepLimits: StepLimits = { rows: 1024, bytes: Number.POSITIVE_INFINI
  * history. So before a step deletes rows, it writes the changes up to there to the index's table, `kv_keys`.
  *
  * The compaction can't check rows that a pending deletion has not written yet, so it waits at the first of them.
+ *
+ * From `leanRules` on, writes continue it too (`DeadRows`). The leader may leave a small compaction to them for a time.
  */
 export class HistoryCompaction {
   private readonly parts: StoreParts;
   private readonly beforeDelete: () => void;
+  private readonly deadRows: DeadRows;
   /**
    * The position of the last row before the compacted revision. A node that restarts computes it anew with
    * `lastPosition`, so it must always equal that result.
@@ -46,6 +52,7 @@ export class HistoryCompaction {
   constructor(parts: StoreParts, beforeDelete: () => void) {
     this.parts = parts;
     this.beforeDelete = beforeDelete;
+    this.deadRows = new DeadRows(parts);
     this.lastCompacted = this.lastPosition();
   }
 
@@ -64,8 +71,30 @@ export class HistoryCompaction {
     return this.parts.meta.forgottenPosition < this.last;
   }
 
-  /** Compacts the history to a revision, and does the first step. Returns the refusal, or null on success. */
-  compact(revision: number, isBounded = true): StoreRefusal | null {
+  /** Whether so few rows are left to check that later writes can overwrite them. */
+  get isSmall(): boolean {
+    const { meta, pending } = this.parts;
+    return pending.isEmpty && this.last - meta.forgottenPosition <= smallShare * (meta.lastPosition - this.last);
+  }
+
+  /** Runs a command. Its rows overwrite dead ones if its rules say so. */
+  during<Result>(overwrites: boolean, run: () => Result): Result {
+    const { writer } = this.parts;
+    if (!overwrites || !this.hasRows) return run();
+    this.beforeDelete();
+    writer.takeDeadRow = (bytes) => this.deadRows.take(bytes, this.last);
+    const result = run();
+    writer.takeDeadRow = null;
+    this.deadRows.release();
+    return result;
+  }
+
+  /**
+   * Compacts the history to a revision, and does the first step. Returns the refusal, or null on success.
+   *
+   * @param overwrites whether writes continue it. A small compaction then has no first step
+   */
+  compact(revision: number, isBounded = true, overwrites = false): StoreRefusal | null {
     const { meta } = this.parts;
     const refusal = refuseRevision(meta, revision);
     if (refusal !== null) return refusal;
@@ -74,7 +103,7 @@ export class HistoryCompaction {
     }
     meta.compactRevision = Math.max(revision, 0);
     this.lastCompacted = this.lastPosition();
-    this.step(isBounded);
+    if (!overwrites || !this.isSmall) this.step(isBounded);
     return null;
   }
 
@@ -158,6 +187,8 @@ export class HistoryCompaction {
 
 /** A compaction waits until it can delete a tenth of what the store keeps, so that compactions are rare. */
 const slackDivisor = 10;
+/** Without a limit of the history's age, a compaction leaves no older rows to writes. */
+const maxDeadAgeMs = 30 * 86_400_000;
 
 export class AutoCompaction {
   private readonly parts: StoreParts;
@@ -172,6 +203,9 @@ export class AutoCompaction {
    * records when a search last found it to be within the retention, so that most turns need no search.
    */
   private counted: { readonly revisions: number; readonly revision: number } | null = null;
+
+  /** Whether a compaction has kept all that the retention's number of revisions asks for. */
+  private routine: { readonly name: string; readonly isRoutine: boolean } | null = null;
 
   /** @param retention a function returns the present one, which can change */
   constructor(
@@ -218,6 +252,23 @@ export class AutoCompaction {
       case "revisions":
         return this.exceeds(retention.revisions) ? timeMs : null;
     }
+  }
+
+  /**
+   * Until when the rows of a small compaction can wait for writes that overwrite them. Null if they can't: a compaction
+   * that has kept fewer revisions than the retention is meant to erase values or to free space. The others wait until
+   * the oldest has the history's age, so no value stays longer than without any compaction.
+   */
+  get overwritesUntilMs(): number | null {
+    const retention = this.retentionNow();
+    if (retention.kind !== "revisions") return null;
+    const { meta, history } = this.parts;
+    const name = `${meta.compactRevision} ${retention.revisions}`;
+    if (this.routine?.name !== name) {
+      this.routine = { name, isRoutine: this.revisionBack(retention.revisions) >= meta.compactRevision };
+    }
+    const oldest = this.routine.isRoutine ? history.after(meta.forgottenPosition) : null;
+    return oldest && oldest.time_ms + (retention.ageMs ?? maxDeadAgeMs);
   }
 
   /** The revision of the due compaction. */

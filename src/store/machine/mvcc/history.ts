@@ -1,5 +1,5 @@
 /**
- * Statements on the append-only table of revisions, which has a row for each put and each delete of a key.
+ * Statements on the table of revisions, which has a row for each put and each delete of a key.
  *
  * The values of keys are stored in this table, `kv_revisions`, and not in the index. Each row has a position, a number
  * that rises with each row, and one revision can have many rows. A row points to the previous row of its key, and with
@@ -71,6 +71,9 @@ export const historyColumns = [
   "value",
 ] as const;
 
+const overwriteStatement = `UPDATE kv_revisions SET ${historyColumns.map((name) => `${name} = ?`).join(", ")}
+  WHERE position = ?`;
+
 /** The lease id of a row `r`. */
 const leaseId = "CAST(CAST(r.lease AS INTEGER) AS TEXT)";
 
@@ -128,8 +131,9 @@ export class History {
     this.pending = pending;
   }
 
-  append(row: HistoryRow): void {
-    this.sql.append([
+  /** @param dead the position of a row that no reader can reach, and that this one replaces (`DeadRows`) */
+  append(row: HistoryRow, dead?: number): void {
+    const values = [
       row.position,
       row.revision,
       row.timeMs,
@@ -142,7 +146,10 @@ export class History {
       row.contentType,
       row.metadata,
       row.value,
-    ]);
+    ];
+    if (dead === undefined) this.sql.append(values);
+    // A dead row is older than all that wait to be inserted.
+    else this.sql.others.exec(overwriteStatement, ...values, dead);
   }
 
   /** The contents of rows, in any order. Deleted rows are left out. */
@@ -289,6 +296,14 @@ export class History {
     const next = Math.max(deletion?.firstPosition ?? Number.POSITIVE_INFINITY, position + 1);
     if (deletion === undefined || (written !== null && written.position <= next)) return written;
     return { position: next, revision: deletion.revision, time_ms: deletion.timeMs };
+  }
+
+  /** The sizes of rows as `Meta.sizeBytes` counts them, by position. Deleted rows are left out. */
+  sizes(positions: readonly number[]): Map<number, number> {
+    const statement = `SELECT json_group_array(json_array(position, ${sizeColumns} + ${rowFrameBytes})) AS sizes
+      FROM kv_revisions WHERE position IN (SELECT value FROM json_each(?))`;
+    const [row] = this.sql.exec<{ sizes: string }>(statement, JSON.stringify(positions)).toArray();
+    return new Map(JSON.parse(row?.sizes ?? "[]") as [number, number][]);
   }
 
   delete(positions: readonly number[]): number {

@@ -35,6 +35,8 @@ export interface Put {
 }
 
 export class StoreWriter {
+  /** Returns the dead row that a new one of this size overwrites. Null if the rules of the present command only insert. */
+  takeDeadRow: ((bytes: number) => number | undefined) | null = null;
   private readonly meta: Meta;
   private readonly history: History;
   private readonly index: KeyIndex;
@@ -89,28 +91,19 @@ export class StoreWriter {
     before: KeyState | undefined,
     { revision, timeMs }: WriteContext,
   ): void {
+    const keyBytes = bytesFromLatin1(key);
+    const { createRevision, version, lease } = row;
+    const { value, contentType, metadata } = content;
+    const bytes = rowFrameBytes + keyBytes.length + value.length + contentType.length + utf8Bytes(metadata);
+    // This may merge the index, which must not count the new position yet.
+    const dead = this.takeDeadRow?.(bytes);
     this.meta.lastPosition += 1;
     const position = this.meta.lastPosition;
     const jump = jumpTarget(position, before, this.eraRows);
-    const keyBytes = bytesFromLatin1(key);
-    const previous = before?.position ?? 0;
-    const { createRevision, version, lease } = row;
-    const { value, contentType, metadata } = content;
-    this.history.append({
-      position,
-      revision,
-      timeMs,
-      previous,
-      jump,
-      createRevision,
-      version,
-      lease: this.pastLeases.textOf(lease, timeMs),
-      key: keyBytes,
-      contentType,
-      metadata,
-      value,
-    });
-    this.meta.sizeBytes += rowFrameBytes + keyBytes.length + value.length + contentType.length + utf8Bytes(metadata);
+    const facts = { position, revision, timeMs, previous: before?.position ?? 0, jump, createRevision, version };
+    const leaseText = this.pastLeases.textOf(lease, timeMs);
+    this.history.append({ ...facts, lease: leaseText, key: keyBytes, contentType, metadata, value }, dead);
+    this.meta.sizeBytes += bytes;
     const sizes = { valueBytes: value.length, detailBytes: detailBytesOf(content) };
     this.index.set({ key, position, jump, createRevision, modRevision: revision, version, lease, ...sizes }, before);
   }

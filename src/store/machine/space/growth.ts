@@ -167,6 +167,19 @@ export class Growth {
     return ofKeys(ended) + (isCompacting ? ofStep : 0) + (endsSessions ? copiedResultBytes : 0);
   }
 
+  /** The same for the dead rows that a command's rows overwrite (`DeadRows`). */
+  overwrittenBytes(body: CommandBody, timeMs: number): number {
+    // The keys of leases are counted there.
+    if (body.kind === "leaseRevoke" || body.kind === "timer") return this.changedBytes(body, timeMs, false, false);
+    const { meta, deletedRows } = this.parts;
+    let rows = body.kind === "limit" || body.kind === "waiter" ? 1 : 0;
+    for (const part of body.kind === "txn" ? partsOf(body) : []) {
+      if (!("kind" in part) || part.kind === "range") continue;
+      rows += part.kind === "delete" && part.rangeEnd !== null ? deletedRows : 1;
+    }
+    return Math.min(rows * copiedKeyBytes, worstCopy * meta.sizeBytes);
+  }
+
   /** The growth that a command causes if it is the next one. */
   nextBytes(command: Command, maxResultBytes: number): number {
     const forecast = this.forecast(command, maxResultBytes);

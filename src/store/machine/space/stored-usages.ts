@@ -41,7 +41,9 @@ export class StoredUsages {
   /** Whether the row must be written with this batch: it is far behind, or the compaction has deleted rows that `read` needs. */
   get isDue(): boolean {
     const { position, meta, maxLaterRows } = this;
-    return position !== null && (meta.lastPosition - position >= maxLaterRows || meta.forgottenPosition > position);
+    if (position === null || position === meta.lastPosition) return false;
+    // A write may have overwritten the row that the next unchecked one has replaced (`DeadRows`).
+    return meta.lastPosition - position >= maxLaterRows || meta.forgottenPosition >= position;
   }
 
   /** Returns the present usages. Must not be called within a command. */
