@@ -32,6 +32,8 @@ export interface NodeMeasures {
   readonly hasTimerFired: boolean;
   /** The result of `blockEndsLater` (`platform/observed.ts`) at the node. */
   readonly blockEndsLater: boolean;
+  /** Whether an `UPDATE` that changes a rowid is counted as one row. Null if the node could not tell. */
+  readonly movedRowCountsOnce: boolean | null;
 }
 
 type TimedAnswer = DiagnosisAnswer & { readonly sentMs: number; readonly receivedMs: number };
@@ -67,7 +69,8 @@ export class NodeDiagnosis {
     }
     const large = await this.require({ step: "echo", padding: randomText(largeCallBytes) });
     const hanging = await Promise.all(Array.from({ length: concurrentCalls }, () => this.require({ step: "hold" })));
-    const { hasTimerFired = false, blockEndsLater = false } = await this.require({ step: "timers" });
+    const probed = await this.require({ step: "timers" });
+    const { hasTimerFired = false, blockEndsLater = false, movedRowCountsOnce = null } = probed;
     const relayed = await Promise.all([this.ask({ step: "relay" }), this.ask({ step: "relay" })]);
     const objectCalls = Math.max(...relayed.map((answer) => answer?.openCalls ?? NaN));
     return {
@@ -80,6 +83,7 @@ export class NodeDiagnosis {
       objectCallsAtOnce: Number.isNaN(objectCalls) ? null : objectCalls,
       hasTimerFired,
       blockEndsLater,
+      movedRowCountsOnce,
     };
   }
 

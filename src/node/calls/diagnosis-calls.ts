@@ -61,6 +61,7 @@ export class DiagnosisCalls {
         return respond(await this.relay(node));
       case "timers":
         return respond({
+          movedRowCountsOnce: node.environment.storage.movedRowCountsOnce(),
           hasTimerFired: await firesDuringChain(node.environment.timers),
           blockEndsLater: await blockEndsLater(this.ctx, maxChainSteps),
         });

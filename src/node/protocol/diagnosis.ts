@@ -9,7 +9,7 @@ export type DiagnosisRequest =
   | { readonly step: "hold"; readonly from?: string }
   /** A follower makes four such calls to its leader, and responds with the highest number. Other nodes respond without one. */
   | { readonly step: "relay" }
-  /** Responds with whether a timer has fired during a chain of other timers, and whether `blockEndsLater`. */
+  /** Responds with whether a timer has fired during a chain of other timers, and with the probes of the runtime. */
   | { readonly step: "timers" }
   /** Ends the instance without a response if it has this incarnation, so a late call restarts no later one. */
   | { readonly step: "restart"; readonly incarnation: number };
@@ -24,4 +24,5 @@ export interface DiagnosisAnswer {
   readonly openCalls?: number;
   readonly hasTimerFired?: boolean;
   readonly blockEndsLater?: boolean;
+  readonly movedRowCountsOnce?: boolean | null;
 }

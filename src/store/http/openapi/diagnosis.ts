@@ -27,7 +27,7 @@ export function diagnosisDescription(): ResourceDescription {
         ),
         timer_fired: described(boolean, "Whether a timer fired while the node was working in steps."),
         runtime: described(
-          objectOf({ next_event: probed, worker_context: boolean, callers_apart: probed }),
+          objectOf({ next_event: probed, worker_context: boolean, callers_apart: probed, moved_row: probed }),
           "Whether each undocumented behaviour of the runtime holds. Null: this request could not tell.",
         ),
       }),

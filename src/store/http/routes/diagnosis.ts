@@ -37,6 +37,7 @@ async function probe(call: GroupRequest): Promise<Response> {
       next_event: measures.blockEndsLater,
       worker_context: isWorker,
       callers_apart: isWorker ? tellsCallersApart() : null,
+      moved_row: measures.movedRowCountsOnce,
     },
   };
   return jsonResponse(200, body, undefined);

@@ -43,13 +43,14 @@ export function assessTimers({ probes }: NodeSurvey): Outcome {
 }
 
 /**
- * The library uses some undocumented behaviours of the runtime, which `src/support/platform/observed.ts` lists. These are the
+ * The library uses some undocumented behaviours of the runtime, which `docs/internals/architecture.md` lists. These are the
  * messages for a probe that finds one of them changed. Each says what the change costs.
  */
 const runtimeChanges = {
   next_event: "Long work and asynchronous methods now wait for a commit at each step.",
   worker_context: "The API gets no ExecutionContext, so each call to a node travels alone.",
   callers_apart: "The requests of an isolate now take turns in their search for a lost leader.",
+  moved_row: "An UPDATE that changes a rowid now counts as several rows, so overwriting the history saves none.",
 };
 
 export function assessRuntime({ probes }: NodeSurvey): Outcome {
@@ -58,7 +59,7 @@ export function assessRuntime({ probes }: NodeSurvey): Outcome {
       probes.some(({ runtime }) => runtime[name] === holds) ? [cost] : [],
     );
   const [changed, confirmed] = [found(false), found(true)];
-  if (changed.length > 0) return warned(`${changed.join(" ")} That costs speed, but no write.`, platformChanged);
+  if (changed.length > 0) return warned(`${changed.join(" ")} That costs speed or money, but no write.`, platformChanged);
   if (confirmed.length === 0) return notProbed;
   return passed(
     `${confirmed.length} of ${Object.keys(runtimeChanges).length} undocumented behaviours could be probed, and hold.`,
