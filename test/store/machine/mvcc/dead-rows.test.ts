@@ -70,7 +70,8 @@ test.each(seeds({ share: 4, all: 60 }))(
         if (command.body.kind !== "compact") log.answered(apply(command));
         if (step % 20 === 0) apply({ body: { kind: "timer" }, idempotency: null });
         const { revision } = status(one);
-        if (step % 15 === 0) apply({ body: { kind: "compact", revision: Math.max(0, revision - 60) }, idempotency: null });
+        if (step % 15 === 0)
+          apply({ body: { kind: "compact", revision: Math.max(0, revision - 60) }, idempotency: null });
         const past = range("", "\0", { revision: Math.max(1, revision - random.below(70)) });
         if (step % 5 === 0) expect(one.query(past)).toEqual(deleting.query(past));
       }
