@@ -30,6 +30,25 @@ export function leftMsAt({ ttlMs, expiresAtMs }: Omit<LeaseTerms, "isOwn">, time
   return Math.max(1, Math.min(ttlMs, expiresAtMs - timeMs));
 }
 
+/** The cluster times between which a state has lasted. */
+export type Period = readonly [fromMs: number, toMs: number];
+
+/**
+ * The time that a lease had left at the end of a period. On a quiet store, a revision can last for most of a TTL. A
+ * lease that has run out by then counts from the period's beginning, because its key would otherwise not return at all.
+ */
+export function leftMsAfter(terms: Omit<LeaseTerms, "isOwn">, [fromMs, toMs]: Period): number {
+  return leftMsAt(terms, terms.expiresAtMs > toMs ? toMs : fromMs);
+}
+
+/** Returns the period from a revision to the next one, or to the present. Revision 0 is the present. */
+export async function readPeriod(ask: Ask, revision: number): Promise<Period> {
+  const { times, nowMs } = foundIn("times", await ask({ kind: "times", first: revision, limit: revision && 2 }));
+  if (revision === 0) return [nowMs, nowMs];
+  const fromMs = times[0]?.revision === revision ? times[0].timeMs : 0;
+  return [fromMs, times.find((time) => time.revision > revision)?.timeMs ?? nowMs];
+}
+
 /** Returns the cluster time of a revision, or the present cluster time for revision 0. */
 export async function readTimeMs(ask: Ask, revision: number): Promise<number> {
   const limit = revision === 0 ? 0 : 1;

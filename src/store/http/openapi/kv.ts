@@ -190,7 +190,8 @@ export function kvDescription(): ResourceDescription {
         id: "revertKey",
         summary: "Puts back the value that the key had at a revision.",
         description:
-          "Also restores the content type, the metadata and the TTL at that revision, and a deleted key. The whole " +
+          "Also restores a deleted key, the content type, the metadata, and the TTL that was left when that value was " +
+          "replaced or deleted. A value that has expired gets the TTL that it had at that revision. The whole " +
           "path is the key, even if it ends with `/increment`.",
         query: { revert: described(positive, "The revision of the store with the value.") },
         headers: writeHeaders,

@@ -17,7 +17,7 @@ import { mapInLanes } from "../../../support/memory/lanes.ts";
 import { ApiError } from "../../../group/base/errors.ts";
 import type { Ask } from "../answers.ts";
 import { readKept } from "../kept-value.ts";
-import { leftMsAt, mayJoin, readLeases, readTimeMs } from "../past-lifetimes.ts";
+import { leftMsAfter, mayJoin, readLeases, readPeriod } from "../past-lifetimes.ts";
 import type { StoreClient } from "../store.ts";
 
 export const existingChoices = ["refuse", "skip", "replace"] as const;
@@ -147,7 +147,7 @@ async function readLifetimes(
 ): Promise<(Lifetime | null)[]> {
   if (items.every(({ lease }) => lease === noLease)) return items.map(() => ({}));
   const ask: Ask = (query) => store().ask(query);
-  const [leases, timeMs] = await Promise.all([readLeases(ask, items, revision), readTimeMs(ask, copy.revision)]);
+  const [leases, period] = await Promise.all([readLeases(ask, items, revision), readPeriod(ask, copy.revision)]);
   const joins = new Map<LeaseId, Promise<boolean>>();
   const lifetimeOf = async (item: Item, at: number): Promise<Lifetime | null> => {
     const [{ lease }, terms = null] = [item, leases[at]];
@@ -155,9 +155,9 @@ async function readLifetimes(
     if (terms === null) return null;
     // A present key stays with its lease in any case: with a time to live it would end while the lease is renewed.
     if (!terms.isOwn && copy.revision === 0) return { lease };
-    if (terms.isOwn) return { ttlMs: leftMsAt(terms, timeMs), expiresAtMs: terms.expiresAtMs };
+    if (terms.isOwn) return { ttlMs: leftMsAfter(terms, period), expiresAtMs: terms.expiresAtMs };
     const joining = joins.getOrInsertComputed(lease, () => mayJoin(store(), item));
-    return (await joining) ? { lease } : { ttlMs: leftMsAt(terms, timeMs) };
+    return (await joining) ? { lease } : { ttlMs: leftMsAfter(terms, period) };
   };
   return await mapInLanes(items, lifetimeOf);
 }

@@ -1,7 +1,7 @@
 /** Puts back the value that a key had at an earlier revision. */
 
 import { systemGroup } from "../../../support/settings/env.ts";
-import { maxValueBytes } from "../../model/limits.ts";
+import { maxPageItems, maxValueBytes } from "../../model/limits.ts";
 import {
   type Compare,
   type Item,
@@ -17,7 +17,7 @@ import { refuseFillingWrite } from "./source-history.ts";
 import { ApiError, inDoubt, returning } from "../../../group/base/errors.ts";
 import { type IdempotencyKey, keyOfRead, nameOfWrite } from "../idempotency.ts";
 import { readKept } from "../kept-value.ts";
-import { leftMsAt, mayJoin, readLeases, readTimeMs } from "../past-lifetimes.ts";
+import { leftMsAfter, mayJoin, type Period, readLeases, readPeriod, readTimeMs } from "../past-lifetimes.ts";
 import {
   comparesOf,
   encodeWrite,
@@ -89,15 +89,26 @@ type PastLifetime = Partial<Pick<PutOperation, "lease" | "ttlMs">> & { readonly 
 
 /**
  * Returns the lifetime for the reverted key. If the item had a lease that it could share with other keys, and the key
- * may still join that lease, this is the lease. Otherwise it is the TTL that the item had left at `revision`. Returns
- * null if that is unknown.
+ * may still join that lease, this is the lease. Otherwise it is the TTL that the item had left when it was replaced or
+ * deleted, or at `revision` if it has expired. Returns null if that is unknown.
  */
 async function lifetimeAt(store: StoreClient, item: Item, revision: number): Promise<PastLifetime | null> {
   if (item.lease === noLease) return {};
   const [terms = null] = await readLeases(store.ask, [item], revision);
   if (terms === null) return null;
   if (!terms.isOwn && (await mayJoin(store, item))) return { lease: item.lease };
-  return { ttlMs: leftMsAt(terms, await readTimeMs(store.ask, revision)), hasLeftLease: !terms.isOwn };
+  return { ttlMs: leftMsAfter(terms, await periodOf(store, item, revision)), hasLeftLease: !terms.isOwn };
+}
+
+/** From `revision` until the key's next change. If that is too far back in its history, until the next revision. */
+async function periodOf(store: StoreClient, { key }: Item, revision: number): Promise<Period> {
+  const [[fromMs, toMs], { items, more }] = await Promise.all([
+    readPeriod(store.ask, revision),
+    store.query("history", { kind: "history", key, before: 0, limit: maxPageItems, withValues: false }),
+  ]);
+  const at = items.findLastIndex(({ modRevision }) => modRevision > revision);
+  const isNext = !more || at < items.length - 1;
+  return [fromMs, isNext ? await readTimeMs(store.ask, items[at]?.modRevision ?? 0) : toMs];
 }
 
 /**
