@@ -7,14 +7,14 @@ import { parseCount } from "../../store/http/parse.ts";
 import { jsonResponse } from "../../store/http/respond.ts";
 import { plainResource, streamResource } from "../../store/http/routes/resource.ts";
 import { ApiError, withPeriod } from "../../group/base/errors.ts";
-import { type Cell, operators, type RowFilter } from "../../node/protocol/tables.ts";
+import { operators, type RowFilter } from "../../node/protocol/tables.ts";
 import { thrownText } from "../../classes/base/thrown-text.ts";
 import { valuesTable } from "../../classes/tables/stored-values.ts";
 import { folded } from "../../support/sql/tokens.ts";
 import { addressBoundGroup, type AnyGroupRequest, anyGroupRequest } from "../lookup/any-group.ts";
 import { type DumpPart, sqlDump } from "../tables/dump/sql-dump.ts";
-import { storedJson } from "../tables/dump/stored-json.ts";
 import { liveParts } from "../tables/live-parts.ts";
+import { storedCell } from "../tables/stored-cell.ts";
 import { TableSource } from "../tables/table-source.ts";
 
 /** `TableSource` checks that the group exists. */
@@ -36,7 +36,8 @@ export const tableRoutes = [
 
 const maxPageRows = 5000;
 const defaultValueBytes = 1024;
-const maxValueBytes = 65_536;
+/** Above the largest row, and the hex of its bytes. */
+const maxValueBytes = 8 * 1024 * 1024;
 /** The memory of a dump: an answer of a node, and the text for one of its pages. */
 const dumpBytes = 12 * 1024 * 1024;
 
@@ -67,7 +68,10 @@ async function showRows(group: AnyGroupRequest): Promise<Response> {
   } as const;
   const source = await TableSource.choose(group, parameters.text("node"));
   const { index, warning, value: page } = await source.read(request);
-  const rows = hasValues ? page.rows.map((row) => row.map((cell) => readable(cell, valueBytes))) : page.rows;
+  const isOnlyRow = page.rows.length === 1;
+  const rows = hasValues
+    ? page.rows.map((row) => row.map((cell) => storedCell(cell, valueBytes, isOnlyRow)))
+    : page.rows;
   return jsonResponse(200, { group: group.name, node: source.choice.node, index, warning, ...page, rows }, undefined);
 }
 
@@ -80,21 +84,6 @@ function filterOf(parameters: Parameters, hasValues: boolean): RowFilter | undef
     refuseParameter("operator", "must be ~ for stored values, which are encoded. It finds the texts in them");
   }
   return { column, operator: operator ?? "=", value };
-}
-
-/** Replaces the bytes of a stored value by its JSON. */
-function readable(cell: Cell, maxBytes: number): Cell {
-  if (typeof cell !== "object" || cell?.type !== "blob") return cell;
-  const { text: hex, size_bytes: bytes = hex.length / 2 } = cell;
-  const json = cell.size_bytes === undefined ? storedJson(Uint8Array.fromHex(hex), 16 * maxValueBytes) : null;
-  if (json === null) return bytes > maxBytes ? { ...cell, text: hex.slice(0, 2 * maxBytes), size_bytes: bytes } : cell;
-  // JSON can be much longer than the encoding, by which the node has bounded the page.
-  const length = Math.min(maxBytes, Math.max(defaultValueBytes, 4 * bytes));
-  return {
-    type: "stored",
-    text: json.slice(0, length).toWellFormed(),
-    ...(json.length > length && { size_bytes: bytes }),
-  };
 }
 
 function dump(group: AnyGroupRequest): Promise<Response> {

@@ -48,6 +48,7 @@ export function tablesDescription(): ResourceDescription {
           objectOf({
             type: oneOf("integer", "real", "text", "raw_text", "blob", "stored"),
             text: described(text, "Hex for a `blob` and for `raw_text`, which is invalid UTF-8. JSON for `stored`."),
+            "literal?": described(text, "A `stored` value in the notation of JavaScript, if its JSON is not exact."),
             "size_bytes?": described(whole, "The size of the whole value, if it is cut."),
           }),
         ),
@@ -93,7 +94,7 @@ export function tablesDescription(): ResourceDescription {
           ),
           after: textThat("`next` of the previous page."),
           limit: described(whole, "From 1 to 5,000. Default: 100."),
-          value_bytes: described(whole, "Longer values are cut. From 1 to 65,536. Default: 1,024."),
+          value_bytes: described(whole, "Longer values are cut. From 1 to 8,388,608. Default: 1,024."),
           node,
         },
         answers: ok(

@@ -33,6 +33,8 @@ export interface RowsRequest {
 export interface SpelledCell {
   readonly type: "integer" | "real" | "text" | "raw_text" | "blob" | "stored";
   readonly text: string;
+  /** A `stored` value in the notation of JavaScript, if its JSON is not exact. */
+  readonly literal?: string;
   /** The size of the whole value, if it is cut. */
   readonly size_bytes?: number;
 }

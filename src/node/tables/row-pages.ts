@@ -15,6 +15,7 @@ type Plan = Pick<Scan, "source" | "order" | "within" | "filter">;
 /** A single row can exceed these. */
 const maxPageBytes = 256 * 1024;
 const maxCopyBytes = 1_000_000;
+const minGeneratedBytes = 65_536;
 const maxCursorKeyBytes = 512;
 const newDecoder = (): TextDecoder => new TextDecoder("utf-8", { fatal: true, ignoreBOM: true });
 const decoder = newDecoder();
@@ -22,10 +23,13 @@ const decoder = newDecoder();
 export function readRowsPage(sql: Sql, request: RowsRequest): RowsPage {
   const { filter, after, limit, valueBytes } = request;
   const table = tableFinder(sql)(request.table);
+  // Stored columns are bounded by the size of a row, but generated ones are not.
+  const shareBytes = Math.max(minGeneratedBytes, Math.floor(valueBytes / table.columns.length));
+  const cutOf = ({ isGenerated }: ShownColumn): number => Math.min(valueBytes, isGenerated ? shareBytes : Infinity);
   const plan = filter === undefined ? table.accesses[0] : planFor(table, filter);
   const { rows, examined, next } = scanRows(sql, {
     ...plan,
-    wanted: table.columns.map(({ name }) => ({ name: markedCell(name, valueBytes), affinity: "other" })),
+    wanted: table.columns.map((column) => ({ name: markedCell(column.name, cutOf(column)), affinity: "other" })),
     storedBytes: sizeOf(table.columns.filter(({ isGenerated }) => !isGenerated)),
     wantedBytes: sizeOf(table.columns, valueBytes),
     after: decodeCursor(plan, after),

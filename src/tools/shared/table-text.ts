@@ -2,17 +2,21 @@
 
 import { formatBytes, formatCount } from "../../support/format.ts";
 
-type Cell = null | number | string | { readonly type: string; readonly text: string; readonly size_bytes?: number };
+type Cell =
+  | null
+  | number
+  | string
+  | { readonly type: string; readonly text: string; readonly literal?: string; readonly size_bytes?: number };
 
-/** A text that a filter would take for another value, or whose ends can't be seen. */
-const ambiguous = /^(?:|NULL|-?\d+(?:\.\d+)?(?:e[-+]?\d+)?|x?'.*'|\s.*|.*\s)$/is;
+/** A text that a filter or a reader would take for another value, or whose ends can't be seen. */
+const ambiguous = /^(?:|NULL|-?\d+(?:\.\d+)?(?:e[-+]?\d+)?|(?:text x|x)?'.*'|\s.*|.*\s|.*… \(.*B\))$/is;
 
 /** Returns a value as a filter takes it. It can contain control characters. */
 export function cellText(cell: Cell): string {
   if (typeof cell === "string") return ambiguous.test(cell) ? `'${cell.replaceAll("'", "''")}'` : cell;
   if (cell === null || typeof cell === "number") return String(cell ?? "NULL");
-  const { type, text, size_bytes: bytes } = cell;
-  const shown = type === "blob" ? `x'${text}'` : type === "raw_text" ? `text x'${text}'` : text;
+  const { type, literal, text, size_bytes: bytes } = cell;
+  const shown = type === "blob" ? `x'${text}'` : type === "raw_text" ? `text x'${text}'` : (literal ?? text);
   return bytes === undefined ? shown : `${shown}… (${formatBytes(bytes)})`;
 }
 

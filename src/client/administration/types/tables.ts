@@ -43,7 +43,7 @@ export interface RowOptions extends TableOptions {
   readonly after?: string | undefined;
   /** From 1 to 5,000. Default 100. */
   readonly limit?: number | undefined;
-  /** Longer values are cut. From 1 to 65,536. Default 1,024. */
+  /** Longer values are cut. From 1 to 8,388,608. Default 1,024. */
   readonly value_bytes?: number | undefined;
 }
 
@@ -56,6 +56,8 @@ export type Cell =
       readonly type: "integer" | "real" | "text" | "raw_text" | "blob" | "stored";
       /** Hex for a `blob` and for `raw_text`, which is invalid UTF-8. JSON for a value of `storage.put` (`stored`). */
       readonly text: string;
+      /** A `stored` value in the notation of JavaScript, such as `[1n,NaN]`, if its JSON is not exact. */
+      readonly literal?: string;
       /** The size of the whole value, if it is cut. */
       readonly size_bytes?: number;
     };
