@@ -155,7 +155,7 @@ export const outlines: readonly Outline[] = [
         setup: clientSetup,
         sections: {
           "Backups, exports and imports":
-            "listBackups createBackup restore abandonRestores acceptEmpty exportKeys importKeys",
+            "listBackups createBackup restore listUnfinishedRestores abandonRestores acceptEmpty exportKeys importKeys",
           "Replicated objects": "listClasses listObjects getObject backUpObject restoreObject acceptEmptyObjects",
           Calls: "callGroup",
           "Tables and dumps": "listTables listRows dump dumpBackup",

@@ -169,6 +169,8 @@ test("the Worker accepts what the client of the previous release sends for each 
     // That release lacks the newer methods.
     if (door.name.startsWith("admin.") && !(door.method in released.RaftAdmin.prototype)) continue;
     for (const [option, sample] of Object.entries(door.samples)) {
+      // It also lacks this option.
+      if (door.name === "admin.restore" && option === "onProgress") continue;
       const refusal = await old.refusalOf(() => door.call(old.raft, optionsWith(door, option, sample)));
       if (refusal?.includes("applies only to _system") === false) refusals.push([door.name, option, refusal]);
     }

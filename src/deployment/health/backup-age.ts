@@ -31,6 +31,8 @@ export interface GroupIdentity {
    * no such restore.
    */
   readonly unfinishedMs?: readonly number[];
+  /** The revisions of those states. Missing in a summary that 0.10.0 has stored. */
+  readonly unfinishedRevisions?: readonly number[];
 }
 
 /**
@@ -41,11 +43,12 @@ export const maxBackupAgeMs = 26 * 3_600_000;
 
 export function identityOf({ statuses, newest }: GroupReport): GroupIdentity {
   const starts = statuses.map(({ usage }) => usage.firstMs);
-  const unfinishedMs = recordsIn(newest?.status.settings.marks, "unfinished").map(({ timeMs }) => timeMs);
+  const unfinished = recordsIn(newest?.status.settings.marks, "unfinished");
+  const unfinishedMs = unfinished.map(({ timeMs }) => timeMs);
   return {
     epoch: epochOf(newest?.status.groupId ?? ""),
     firstMs: starts.length === 0 ? null : Math.min(...starts),
-    ...(unfinishedMs.length > 0 && { unfinishedMs }),
+    ...(unfinishedMs.length > 0 && { unfinishedMs, unfinishedRevisions: unfinished.map(({ revision }) => revision) }),
   };
 }
 
@@ -53,7 +56,7 @@ export function identityOf({ statuses, newest }: GroupReport): GroupIdentity {
 export function backupStateOf(
   env: Env,
   group: string,
-  { epoch, firstMs, unfinishedMs = [] }: GroupIdentity,
+  { epoch, firstMs, unfinishedMs = [], unfinishedRevisions = [] }: GroupIdentity,
   note: BackupNote | undefined,
 ): { readonly backup: BackupState | null; readonly findings: readonly Finding[] } {
   const planned = isPlanned(env, group);
@@ -69,7 +72,7 @@ export function backupStateOf(
   const ageMs = atMs === undefined ? null : Math.max(0, Date.now() - atMs);
   const time = atMs === undefined ? null : new Date(atMs).toISOString();
   const backup = { planned, time, age_ms: ageMs };
-  const findings = unfinishedMs.map((timeMs) => unfinishedRestore(group, timeMs));
+  const findings = unfinishedMs.map((timeMs, at) => unfinishedRestore(group, timeMs, unfinishedRevisions[at]));
   const found = (...given: Parameters<typeof finding>) => ({ backup, findings: [finding(...given), ...findings] });
   const { mistake } = planInForce(env);
   if (mistake !== undefined) {
@@ -86,9 +89,10 @@ export function backupStateOf(
   return found("backup_old", [], text, advice);
 }
 
-function unfinishedRestore(group: string, timeMs: number): Finding {
-  const text = `A restore of the state of ${new Date(timeMs).toISOString()} has not finished, so the group may lack keys.`;
-  const advice = `If it no longer runs, repeat its command. To keep the group as it is, run \`raftctl restore --into ${group} --abandon\`.`;
+function unfinishedRestore(group: string, timeMs: number, revision: number | undefined): Finding {
+  const state = new Date(timeMs).toISOString() + (revision === undefined ? "" : ` (revision ${revision})`);
+  const text = `A restore of the state of ${state} has not finished, so the group may lack keys.`;
+  const advice = `If it no longer runs, repeat its command, which \`raftctl --group ${group} backup --list\` prints. To keep the group as it is, run \`raftctl restore --into ${group} --abandon\`.`;
   return finding("restore_unfinished", [], text, advice);
 }
 

@@ -91,6 +91,30 @@ export interface RestoreOptions extends LoadOptions {
   readonly if_behind?: boolean | undefined;
   /** Uses a backup of a deleted group that had this name. */
   readonly former?: boolean | undefined;
+  /**
+   * Called a few times a second while the counts change. `done` counts the keys of the state that the restore has
+   * handled, and `written` those of them that it had to write.
+   */
+  readonly onProgress?:
+    | ((progress: { readonly done: number; readonly written: number; readonly deleted: number }) => void)
+    | undefined;
+}
+
+/** A restore that is running, or was interrupted. */
+export interface UnfinishedRestore {
+  /** The revision of the restored state. */
+  readonly revision: number;
+  /** The time of that state. */
+  readonly time: string;
+  /** The group whose backup it restores. Null if that is unknown, or the token does not cover it. */
+  readonly from: string | null;
+  /** To finish it, pass these to `restore` of the group `from`, with `into` and `revision`. Null without `from`. */
+  readonly options: Pick<
+    RestoreOptions,
+    "only" | "prefix" | "exact" | "allow_empty" | "if_absent" | "lease_ttl" | "former" | "revive_tokens"
+  > | null;
+  /** How many keys of its prefix any client has written since it began. Null if that is unknown. */
+  readonly written: number | null;
 }
 
 /** The outcome of an import or a restore. */

@@ -7,7 +7,7 @@
  *     shop/20261224T180000Z/since-….ndjson.gz       the changes after a revision
  *     shop/20261224T180000Z/leases-….ndjson.gz      renewals of leases
  *     shop/20261224T180000Z/settings.json           the group's nodes and settings
- *     shop/restores/….json                          the progress of a restore
+ *     shop/restores/….json                          the progress of a restore, or the request of an unfinished one
  *     shop/deleted/…                                the epoch, the time and the deployment of a deletion of the group
  *
  * There is no index. `list` builds each `Backup` from the custom metadata of these objects.
@@ -389,6 +389,10 @@ export class Archive {
 
   async putRestored(name: string, restored: Restored): Promise<void> {
     await this.putJson(`restores/${name}.json`, restored);
+  }
+
+  async deleteRestored(names: readonly string[]): Promise<void> {
+    await this.deleteAll(names.map((name) => ({ key: `${this.folder}restores/${name}.json` })));
   }
 
   /** The ids of the backups that restores have used since a time. */

@@ -80,6 +80,8 @@ export class Importer {
   readonly counts: ImportCounts = { created: 0, replaced: 0, skipped: 0, expired: 0, deleted: 0 };
   /** The number of keys with a final outcome. */
   done = 0;
+  /** How many of the `done` keys were written, because the group did not have them as they are. */
+  written = 0;
   /** How many of the `done` keys an earlier request with the same idempotency key has handled. */
   remembered = 0;
   /**
@@ -331,6 +333,7 @@ export class Importer {
     counts.expired += chunk.entries.length - results.length - kept;
     for (const result of results) {
       const [inner = null] = result.kind === "txn" ? result.results : [result];
+      if (inner?.kind === "put") this.written += 1;
       if (inner?.kind === "put") counts[inner.created ? "created" : "replaced"] += 1;
       else if (inner?.kind === "delete") counts.deleted += inner.deleted;
       else counts[inner === null ? "skipped" : "replaced"] += 1;

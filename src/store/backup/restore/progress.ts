@@ -26,6 +26,7 @@ import type { Restored } from "../archive/archive.ts";
 import { type RestorePlan, takesNewest } from "./plan.ts";
 import { identityOf, isAttemptOf, isFinishedBy } from "./repetition.ts";
 import { changeRecords, recording } from "./target-records.ts";
+import { deleteNotes, putNote } from "./unfinished.ts";
 
 /** A repetition shares the record of its first attempt. */
 function ownRecords(marks: RecordMarks, plan: RestorePlan) {
@@ -36,10 +37,29 @@ export async function recordBegun(plan: RestorePlan, begun: Restored): Promise<v
   const [{ only, prefix, ifAbsent }, { revision, timeMs }] = [plan.choices, plan.moment];
   const origin = (begun.raisedTo ?? 0) > 0 ? "foreign" : only.join() === prefix.join() ? "past" : "renamed";
   const record = { prefix: digestOf(prefix), ...identityOf(plan, revision), timeMs: Math.ceil(timeMs) };
-  await changeRecords(plan.store, (marks) => ({
-    ...recording(marks, { ...begun, prefix, origin, ifAbsent }),
-    ...(ownRecords(marks, plan).length === 0 && adding(marks, "unfinished", record)),
-  }));
+  const added: (typeof record)[] = [];
+  await changeRecords(plan.store, (marks) => {
+    const isNew = ownRecords(marks, plan).length === 0;
+    if (isNew) added.push(record);
+    return {
+      ...recording(marks, { ...begun, prefix, origin, ifAbsent }),
+      ...(isNew && adding(marks, "unfinished", record)),
+    };
+  });
+  if (added.length > 0) await putNote(plan, record, begun);
+}
+
+async function removeRecords(
+  plan: RestorePlan,
+  isEnded: (record: StoredRecord<"unfinished">) => boolean,
+): Promise<void> {
+  let ended: readonly StoredRecord<"unfinished">[] = [];
+  await changeRecords(plan.store, (marks) => {
+    const records = recordsIn(marks, "unfinished").filter(isEnded);
+    if (records.length > 0) ended = records;
+    return removing("unfinished", records);
+  });
+  await deleteNotes(plan, ended);
 }
 
 /**
@@ -51,7 +71,7 @@ export async function recordFailed(plan: RestorePlan, { raisedTo = 0 }: Restored
   const { store, isInPlace, isRepeated, choices } = plan;
   const hasWritten = store.target.writes?.mayHaveEffect !== false || (isInPlace && raisedTo > 0);
   if (choices.dryRun || hasWritten || isRepeated) return;
-  await changeRecords(store, (marks) => removing("unfinished", ownRecords(marks, plan)));
+  await removeRecords(plan, (record) => isAttemptOf(record, plan, plan.moment));
 }
 
 /**
@@ -63,5 +83,5 @@ export async function recordFinished(plan: RestorePlan): Promise<void> {
   const replacesOthers = !(plan.isInPlace && takesNewest(plan));
   const isEnded = (other: StoredRecord<"unfinished">): boolean =>
     isFinishedBy(other, plan, plan.moment) || (replacesOthers && (prefix === emptyDigest || prefix === other.prefix));
-  await changeRecords(plan.store, (marks) => removing("unfinished", recordsIn(marks, "unfinished").filter(isEnded)));
+  await removeRecords(plan, isEnded);
 }

@@ -98,6 +98,12 @@ export class Restore {
     return this.importer.position;
   }
 
+  /** `done` also counts the keys of the state that have needed no write. */
+  get progress(): { readonly done: number; readonly written: number; readonly deleted: number } {
+    const { created, replaced, skipped, expired, deleted } = this.importer.counts;
+    return { done: created + replaced + skipped + expired, written: this.importer.written, deleted };
+  }
+
   /** Whether all keys of the state are to take the place of those below a prefix. */
   private get nestsAllKeys(): boolean {
     const { exact, only, prefix } = this.options;
@@ -142,7 +148,7 @@ export class Restore {
     Object.assign(importer.counts, begun.counts);
     if (this.nestsAllKeys) await this.check();
     // Deletions come first, because the extra keys may have filled the group.
-    if (options.exact) importer.counts.deleted += await this.deleteExtra();
+    if (options.exact) await this.deleteExtra();
     const results = await this.write(begun);
     let extra = 0;
     for await (const pairs of options.dryRun ? [] : this.pairs()) {
@@ -317,17 +323,15 @@ export class Restore {
     return exact && isRolledBack(item, this.isCompanion(item) ? (companionPrefix(prefix) ?? only).length : 0);
   }
 
-  /** Deletes the keys that the state does not have. Returns their number. */
-  private async deleteExtra(): Promise<number> {
-    let deleted = 0;
+  /** Deletes the keys that the state does not have, and counts them. */
+  private async deleteExtra(): Promise<void> {
     for await (const pairs of this.pairs()) {
       const items = pairs.flatMap(([expected, item]) => (expected === null ? item : []));
       const unwanted = items.filter(({ modRevision }) => modRevision <= this.targetRevision);
       if (unwanted.length === 0) continue;
       await this.check();
-      deleted += this.options.dryRun ? unwanted.length : await this.delete(unwanted);
+      this.importer.counts.deleted += this.options.dryRun ? unwanted.length : await this.delete(unwanted);
     }
-    return deleted;
   }
 
   /** Returns how many of the keys are gone. */

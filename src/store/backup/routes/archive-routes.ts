@@ -8,7 +8,7 @@ import { backupMade, noteBackups } from "../archive/outcomes.ts";
 import { StoreClient } from "../../service/store.ts";
 import { requireRole } from "../../service/access/access.ts";
 import { permitWhole } from "../../service/access/guard.ts";
-import { acceptEmpty, reopen } from "../restore/closure.ts";
+import { acceptEmpty, forRestore, reopen } from "../restore/closure.ts";
 import { isWhole } from "../archive/archive.ts";
 import { type Backup, lastOf } from "../archive/backup.ts";
 import { withArchiveMemory } from "../archive-memory.ts";
@@ -18,6 +18,7 @@ import { planInForce } from "../../../group/backups/backup-plan.ts";
 import { unlessLost } from "../restore/point-checks.ts";
 import { changeRecords, readUnfinished, unfinishedWarnings } from "../restore/target-records.ts";
 import { recordsIn, removing } from "../../model/restore-records.ts";
+import { unfinishedJson } from "../restore/unfinished.ts";
 import { restoreGroup } from "./restore-route.ts";
 import { backUp, backupTimeoutMs } from "../archive/schedule.ts";
 
@@ -27,6 +28,7 @@ export function archiveRoutes(registrar: GroupRegistrar): readonly Resource[] {
     resource("/backups", { GET: { query: ["former"], handle: listBackups }, POST: makeBackup }),
     resource("/accept-empty", { POST: accept }),
     resource("/restore", {
+      GET: listUnfinished,
       POST: {
         query: [
           "into",
@@ -69,6 +71,11 @@ async function makeBackup({ cluster, target }: GroupRequest): Promise<Response> 
     const [warning = mistake] = unfinishedWarnings(target.group, unfinished);
     return jsonResponse(201, { ...backupJson(backup), ...(warning !== undefined && { warning }) }, undefined);
   });
+}
+
+async function listUnfinished({ cluster, target }: GroupRequest): Promise<Response> {
+  const archive = await permittedArchive(cluster, target);
+  return jsonResponse(200, await unfinishedJson(new StoreClient(cluster, forRestore(target)), archive), undefined);
 }
 
 /** Removes the records of unfinished restores, by which the operator accepts the group's keys as they are. */

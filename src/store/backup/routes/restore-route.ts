@@ -6,7 +6,7 @@
  */
 
 import { writesOf } from "../../http/auth/caller.ts";
-import { acceptsEvents, eventStreamResponse, outcomeEvents } from "../../http/event-stream.ts";
+import { acceptsEvents, type EventBatches, eventStreamResponse, outcomeEvents } from "../../http/event-stream.ts";
 import { memoryOf } from "../../http/body/request-memory.ts";
 import { type GroupRequest, keepAliveOf, rawPath, tieRepetition } from "../../http/group-request.ts";
 import { idempotencyOf } from "../../http/headers.ts";
@@ -20,6 +20,8 @@ import { forRestore } from "../restore/closure.ts";
 import { maxImportKeyLength } from "../import/import.ts";
 import { executeRestore } from "../restore/execute.ts";
 import { planRestore } from "../restore/plan.ts";
+import type { Restore } from "../restore/restore.ts";
+import { pause } from "../../../support/time/time.ts";
 import type { RestoreRequest } from "../restore/request.ts";
 import type { WantedMoment } from "../restore/restore-point.ts";
 import { exposedRecords, leaseTtlMsOf, revivesTokensIn } from "./transfer-routes.ts";
@@ -56,11 +58,29 @@ export async function restoreGroup(call: GroupRequest, registrar: GroupRegistrar
   if (!parsed.choices.dryRun) registrar.used(parsed.into.group, c.env, keepAliveOf(c));
   if (!acceptsEvents(headers)) return jsonResponse(200, await report, restore.position);
   memoryOf(request).keepUntil(report);
-  const events = outcomeEvents("restored", () => report, writesOf(request));
+  const outcome = outcomeEvents("restored", () => report, writesOf(request));
+  // The clients of 0.10.0 take the first event for the result.
+  const events = /;\s*progress=true/.test(headers.get("accept") ?? "") ? withProgress(restore, outcome) : outcome;
   const response = eventStreamResponse(request, events, end, undefined, disconnectCheckMs);
   // Released clients compare this type exactly, so it can't name its charset.
   response.headers.set("content-type", "text/event-stream");
   return response;
+}
+
+/** Precedes the outcome by an event whenever the counts have changed. */
+async function* withProgress(restore: Restore, outcome: EventBatches): EventBatches {
+  const last = outcome.next();
+  const ended = last.then(
+    () => true,
+    () => true,
+  );
+  for (let [isOver, sent] = [false, ""]; !isOver;) {
+    isOver = await Promise.race([ended, pause(disconnectCheckMs).then(() => false)]);
+    const json = JSON.stringify(restore.progress);
+    if (json !== sent) yield [{ event: "progress", data: restore.progress }];
+    sent = json;
+  }
+  yield (await last).value ?? [];
 }
 
 function parseRestore({ c, request, headers, target: from, parameters }: GroupRequest): RestoreRequest {

@@ -297,6 +297,28 @@ export function backupDescription(): ResourceDescription {
           "It ends the error `awaits_restore`. It changes neither the bucket nor a group that serves already.",
         answers: ok("Whether the group was waiting for this.", objectOf({ accepted: boolean })),
       },
+      "GET /restore": {
+        id: "listUnfinishedRestores",
+        summary: "Lists the restores into the group that are running, or were interrupted.",
+        description: "To finish one, send `POST /restore` to the group `from`, with `options`, `revision` and `into`.",
+        answers: ok(
+          "The restores, the latest last.",
+          objectOf({
+            restores: listOf(
+              objectOf({
+                revision: described(whole, "The revision of the restored state."),
+                time: textThat("The time of that state."),
+                from: described(nullable(text), "The source. Null if it is unknown, or the token does not cover it."),
+                options: described(nullable({ type: "object" }), "The other parameters. Null without `from`."),
+                written: described(
+                  nullable(whole),
+                  "How many keys of its prefix any client has written since it began.",
+                ),
+              }),
+            ),
+          }),
+        ),
+      },
       "DELETE /restore": {
         id: "abandonRestores",
         summary: "Abandons the unfinished restores into the group, and leaves its keys as they are.",
@@ -330,7 +352,9 @@ export function backupDescription(): ResourceDescription {
         },
         headers: {
           ...idempotencyHeaders,
-          Accept: textThat("`text/event-stream` returns a stream that ends with `restored` or `failure`."),
+          Accept: textThat(
+            "`text/event-stream` returns a stream that ends with `restored` or `failure`. With `;progress=true`, events named `progress` count the keys that are `done`, `written` and `deleted`.",
+          ),
         },
         answers: ok("What became of the keys.", "Restored"),
         errors: ["not_found", "not_confirmed", "precondition_failed", "invalid_body", "store_full", "too_many_leases"],

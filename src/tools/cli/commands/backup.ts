@@ -11,6 +11,7 @@ import { CliError, exitCode } from "../exit.ts";
 import { isStandard, statOf } from "../files/paths.ts";
 import { confirm } from "../input.ts";
 import { formatBytes, formatCount, plural } from "../../../support/format.ts";
+import { describeUnfinished } from "../restore/advised-command.ts";
 import { showElapsed } from "../terminal/progress.ts";
 import { backupAt, type BackupFlags, keysOf, save, warnOfReceipts } from "./backup-file.ts";
 import { forEachGroup, forEachPartition, labelled } from "./each-group.ts";
@@ -124,6 +125,14 @@ async function listBackups({ former }: BackupFlags, { connection, output }: Cont
     return [time, until, revisions, formatCount(until_keys ?? keys), formatBytes(bytes), complete ? "" : "incomplete"];
   });
   await output.table([["FROM", "TO", "REVISIONS", "KEYS", "SIZE", ""], ...rows]);
+  if (former === true) return;
+  // The backups of a group that is lost or deleted must still be listed.
+  const unfinished = await connection
+    .administer((admin) => admin.listUnfinishedRestores({ timeoutMs: 3000 }))
+    .catch(() => null);
+  for (const restore of unfinished?.restores ?? []) {
+    output.note(describeUnfinished(connection.group ?? "default", restore), "yellow");
+  }
 }
 
 async function saveToBucket({ connection, output }: Context, mayBeEmpty: boolean, asNote = false): Promise<void> {

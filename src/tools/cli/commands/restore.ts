@@ -575,8 +575,11 @@ function restoreFromBucket(
   const restore = (): Promise<ImportResult> =>
     new Attempts(id, output).run(flags.dryRun !== true, (signal) => {
       const mode = flags.dryRun === true ? { dry_run: true } : { idempotencyKey: id };
-      const request = connection.administer((admin) => admin.restore({ ...options, ...mode, signal }));
-      return showElapsed("restoring", request);
+      let written = 0;
+      const request = connection.administer((admin) =>
+        admin.restore({ ...options, ...mode, signal, onProgress: (progress) => void ({ written } = progress) }),
+      );
+      return showElapsed("restoring", request, () => (written === 0 ? "" : `(${plural(written, "key")} written)`));
     });
   return restore().catch(async (error: unknown) => {
     if (!(error instanceof RaftError) || error.code !== "group_deleted" || error.ambiguous) throw error;

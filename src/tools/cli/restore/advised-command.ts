@@ -1,5 +1,7 @@
 /** Turns a restore that the server advises into a command that can be pasted into a shell. */
 
+import type { UnfinishedRestore } from "../../../client/index.ts";
+import { plural } from "../../../support/format.ts";
 import { shellWord } from "../../../group/base/group-name.ts";
 import type { Term } from "../../../store/model/terms.ts";
 
@@ -22,10 +24,25 @@ const options: Readonly<Record<string, string>> = {
  *
  * @param url the server that gave the advice. Without `--url`, the pasted command would go to `RAFT_URL`, which may be another deployment
  */
-export function restoreCommandOf({ subject, text }: Term, url?: string): string {
+export function restoreCommandOf({ subject, text }: Pick<Term, "subject" | "text">, url?: string): string {
   const [group = "", query = ""] = subject.split("?");
   const parameters = [...new URLSearchParams(query)];
   if (parameters.some(([, value]) => /[\p{Cc}\uFFFD]/u.test(value))) return text;
   const words = parameters.map(([name, value]) => options[name] ?? `--${name.replace("_", "-")} ${shellWord(value)}`);
   return `raftctl ${url === undefined ? "" : `--url ${shellWord(url)} `}--group ${shellWord(group)} restore ${words.join(" ")}`;
+}
+
+export function describeUnfinished(
+  into: string,
+  { revision, time, from, options: given, written }: UnfinishedRestore,
+): string {
+  const count = written === null ? "" : `, after ${plural(written, "key")}`;
+  const cause = `A restore of revision ${revision} from ${time} has not finished${count}.`;
+  if (from === null) return `${cause} Its source is unknown.`;
+  const pairs = Object.entries({ into, ...given, revision }).map(
+    ([name, value]) => [name, String(value)] as [string, string],
+  );
+  const query = new URLSearchParams(pairs).toString();
+  const command = restoreCommandOf({ subject: `${from}?${query}`, text: `POST /v1/groups/${from}/restore?${query}` });
+  return `${cause} To finish it, which can undo later writes, run \`${command}\`.`;
 }

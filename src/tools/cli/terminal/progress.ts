@@ -54,10 +54,10 @@ export function clearProgress(): void {
   if (process.stderr.isTTY) process.stderr.write("\r\u001B[K");
 }
 
-/** Shows the elapsed time of a task that reports no progress. Returns a function that ends the display. */
-export function startElapsed(task: string): () => void {
+/** Shows the elapsed time of a task whose size is unknown, after `describe()`. Returns a function that ends the display. */
+export function startElapsed(task: string, describe = () => ""): () => void {
   const startMs = performance.now();
-  const progress = new Progress(task, undefined, () => "");
+  const progress = new Progress(task, undefined, describe);
   const timer = setInterval(() => progress.update(performance.now() - startMs), intervalMs);
   return () => {
     clearInterval(timer);
@@ -65,8 +65,12 @@ export function startElapsed(task: string): () => void {
   };
 }
 
-export async function showElapsed<Result>(task: string, work: Promise<Result>): Promise<Result> {
-  const end = startElapsed(task);
+export async function showElapsed<Result>(
+  task: string,
+  work: Promise<Result>,
+  describe?: () => string,
+): Promise<Result> {
+  const end = startElapsed(task, describe);
   try {
     return await work;
   } finally {

@@ -118,7 +118,7 @@ describe("a repeated restore", () => {
     ]);
   });
 
-  test("writes to its object in the bucket once, however many objects it reads", async () => {
+  test("writes to each of its objects in the bucket once, however many objects it reads", async () => {
     const { client, bucket } = await backedUp();
     for (let hour = 0; hour < 5; hour += 1) {
       await client.put(`/v1/kv/${hour}`, "1");
@@ -127,7 +127,10 @@ describe("a repeated restore", () => {
     vi.useFakeTimers({ toFake: ["Date"] });
     const puts = vi.spyOn(bucket, "put");
     expect(await client.post("/v1/restore?into=copy", once)).toMatchObject({ created: 8, verified: true });
-    expect(puts).toHaveBeenCalledTimes(1);
+    expect(puts.mock.calls.map(([key]) => key)).toEqual([
+      expect.stringMatching(/^default\/restores\//),
+      expect.stringMatching(/^copy\/restores\/unfinished-/),
+    ]);
   });
 });
 

@@ -60,6 +60,7 @@ const samples: Readonly<Record<string, Sample>> = {
   makeBackup: { need: "administer" },
   restore: { need: "administer", query: "into=default" },
   acceptEmpty: { need: "administer" },
+  listUnfinishedRestores: { need: "administer" },
   abandonRestores: { need: "administer" },
   listGroups: { need: "deployment" },
   describeGroup: { need: "administer" },
