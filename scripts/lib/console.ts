@@ -43,6 +43,11 @@ const unused: Readonly<Record<string, readonly string[]>> = {
   "update.ts": ["update", "updateEntry"],
   "once.ts": ["once"],
   "place.ts": ["whileHeld", "withPermit"],
+  "kept-lease.ts": ["withLease"],
+  "observer.ts": ["RaftObserver"],
+  "rate-limit.ts": ["limit", "refundLimit", "resetLimit"],
+  "ttl.ts": ["getTtl", "setTtl"],
+  "txn-builder.ts": ["TxnBuilder"],
 };
 
 const withoutUnused: Plugin = {

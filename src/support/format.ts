@@ -38,7 +38,9 @@ export function formatAge(time: string, nowMs: number): string {
   return ageMs < 60_000 ? "Just now" : `${formatDuration(ageMs - (ageMs % 60_000))} ago`;
 }
 
+export const timeStyle = { dateStyle: "medium", timeStyle: "medium" } as const;
+
 /** Formats a date, or a time in RFC 3339, as local time. */
 export function formatTime(time: Date | string): string {
-  return new Date(time).toLocaleString(undefined, { dateStyle: "medium", timeStyle: "medium" });
+  return new Date(time).toLocaleString(undefined, timeStyle);
 }

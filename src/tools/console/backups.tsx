@@ -7,23 +7,47 @@
 
 import type { VNode } from "preact";
 import { useState } from "preact/hooks";
-import { type Backup, RaftError } from "../../client/index.ts";
+import { hasCode } from "../../client/base/errors.ts";
+import type { Backup } from "../../client/index.ts";
 import { formatBytes, formatCount, formatTime } from "../../support/format.ts";
 import { Freshness } from "./freshness.tsx";
 import { useLoaded } from "./loading.ts";
-import { Button, Problem, Progress, Waiting } from "./parts.tsx";
+import { Button, Problem, Waiting } from "./parts.tsx";
 import { adviceOf } from "./problems.ts";
+import { defaultGroup } from "./rights.ts";
 import type { Session } from "./session.ts";
 import { Table } from "./table.tsx";
-import { useWork } from "./work.ts";
 import { RestoreDialog } from "./restore/dialog.tsx";
+import { lastStateOf } from "./restore/states.ts";
+import { standingOf } from "./restore/target.ts";
+import { readAllUnfinished, UnfinishedNotice } from "./restore/unfinished.tsx";
+
+/** Only an admin of all groups may see the backups of a deleted one. */
+async function readBackups(session: Session) {
+  const { admin, group, rights } = session;
+  const mayHaveFormer = rights.groups.includes("*") && group !== defaultGroup && group !== "_system";
+  const [own, former, standing] = await Promise.all([
+    admin.listBackups(),
+    mayHaveFormer ? admin.listBackups({ former: true }) : { backups: [] },
+    mayHaveFormer ? standingOf(session, group).catch(() => "present") : "present",
+  ]);
+  const isDeleted = standing === "deleted";
+  return { own: isDeleted ? [] : own.backups, former: former.backups, isDeleted };
+}
 
 export function BackupsView({ session }: { readonly session: Session }): VNode {
-  const [restored, setRestored] = useState<Backup | null>(null);
+  const [restored, setRestored] = useState<{ readonly backup: Backup; readonly former: boolean } | null>(null);
   const [problem, setProblem] = useState<unknown>();
   const [isBusy, setBusy] = useState(false);
-  const list = useLoaded(() => session.admin.listBackups(), session.group);
-  const hasNoBucket = list.error instanceof RaftError && list.error.code === "misconfigured";
+  const list = useLoaded(() => readBackups(session), session.group);
+  // The backups of a group that does not respond must not wait for it.
+  const unfinished = useLoaded(() => readAllUnfinished(session), session.group);
+  const { own = [], former = [], isDeleted = false } = list.value ?? {};
+  const hasNoBucket = hasCode(list.error, "misconfigured");
+  const reload = (): void => {
+    list.reload();
+    unfinished.reload();
+  };
   const backUp = async (): Promise<void> => {
     setBusy(true);
     setProblem(undefined);
@@ -39,49 +63,72 @@ export function BackupsView({ session }: { readonly session: Session }): VNode {
     <section>
       <div class="heading">
         <h1>Backups</h1>
-        {!hasNoBucket && (
+        {!hasNoBucket && !isDeleted && (
           <Button kind="main" disabled={isBusy} onClick={backUp}>
             {isBusy ? "Backing up…" : "Back up now"}
           </Button>
         )}
       </div>
-      {!hasNoBucket && <Schedule session={session} readAt={list.readAt} />}
+      {!hasNoBucket && !isDeleted && <Schedule session={session} readAt={list.readAt} />}
       <Problem error={problem} />
-      {hasNoBucket ? <Problem error={list.error} /> : <Freshness of={list} />}
-      {list.value === undefined && list.error === undefined && <Waiting />}
-      {list.value?.backups.length === 0 && <p class="empty">There is no backup of this group yet.</p>}
-      {list.value !== undefined && list.value.backups.length > 0 && (
-        <Table
-          columns={["Copy of", "Changes until", "Keys", "Size"]}
-          numbers={["Keys", "Size"]}
-          rows={list.value.backups.map((backup) => ({
-            key: backup.id,
-            cells: [
-              formatTime(backup.time),
-              formatTime(backup.until),
-              formatCount(backup.until_keys ?? backup.keys),
-              formatBytes(backup.bytes),
-            ],
-            actions: (
-              <Button onClick={() => setRestored(backup)} of={`the copy of ${formatTime(backup.time)}`}>
-                Restore…
-              </Button>
-            ),
-          }))}
+      {unfinished.value?.map((restore) => (
+        <UnfinishedNotice
+          key={JSON.stringify([restore.into, restore.from, restore.revision, restore.options])}
+          session={session}
+          restore={restore}
+          known={[...own, ...former].flatMap((backup) => [backup, lastStateOf(backup)])}
+          changed={reload}
         />
+      ))}
+      {hasNoBucket ? <Problem error={list.error} /> : <Freshness of={{ ...list, reload }} />}
+      {list.value === undefined && list.error === undefined && <Waiting />}
+      {list.value !== undefined && own.length === 0 && (
+        <p class={former.length === 0 ? "empty" : "muted"}>
+          {isDeleted
+            ? `This group was deleted. ${former.length === 0 ? "The bucket has no backup of it." : "Restore a backup to bring it back."}`
+            : `There is no backup of ${former.length === 0 ? "this" : "the present"} group yet.`}
+        </p>
       )}
+      <BackupTable backups={own} restore={(backup) => setRestored({ backup, former: false })} />
+      {former.length > 0 && !isDeleted && <h2 class="former">Backups of the deleted group that had this name</h2>}
+      <BackupTable backups={former} restore={(backup) => setRestored({ backup, former: true })} />
       {restored !== null && (
         <RestoreDialog
           session={session}
-          backup={restored}
+          {...restored}
+          unfinished={unfinished.value ?? []}
           close={() => {
             setRestored(null);
-            list.reload();
+            reload();
           }}
         />
       )}
     </section>
   );
+}
+
+interface TableOptions {
+  readonly backups: readonly Backup[];
+  readonly restore: (backup: Backup) => void;
+}
+
+function BackupTable({ backups, restore }: TableOptions): VNode | null {
+  if (backups.length === 0) return null;
+  const rows = backups.map((backup) => ({
+    key: backup.id,
+    cells: [
+      formatTime(backup.time),
+      formatTime(backup.until),
+      formatCount(backup.until_keys ?? backup.keys),
+      formatBytes(backup.bytes),
+    ],
+    actions: (
+      <Button onClick={() => restore(backup)} of={`the copy of ${formatTime(backup.time)}`}>
+        Restore…
+      </Button>
+    ),
+  }));
+  return <Table columns={["Copy of", "Changes until", "Keys", "Size"]} numbers={["Keys", "Size"]} rows={rows} />;
 }
 
 /**
@@ -90,27 +137,13 @@ export function BackupsView({ session }: { readonly session: Session }): VNode {
  */
 function Schedule({ session, readAt }: { readonly session: Session; readonly readAt: Date | null }): VNode | null {
   const status = useLoaded(async () => (readAt === null ? null : session.admin.status()), String(readAt?.getTime()));
-  const work = useWork();
   const { backup, health } = status.value ?? {};
   if (!backup) return null;
   const finding = health?.findings.find(({ code }) => code.startsWith("backup_") || code === "misconfigured");
-  const unfinished = health?.findings.filter(({ code }) => code === "restore_unfinished") ?? [];
-  const abandon = (): Promise<unknown> => work.run(() => session.admin.abandonRestores().then(status.reload));
   return (
-    <>
-      <p class="muted">
-        This group is {backup.planned ? "in" : "not in"} <code>RAFT_BACKUP_PLAN</code>, so the Worker's cron trigger{" "}
-        {backup.planned ? "backs it up" : "does not back it up"}. {finding?.text} {finding && adviceOf(finding)}
-      </p>
-      {unfinished.length > 0 && (
-        <p class="notice">
-          {unfinished.map(({ text }) => text).join(" ")} If it no longer runs, restore that state again.{" "}
-          <Button disabled={work.isBusy} onClick={abandon}>
-            Keep it as it is
-          </Button>
-        </p>
-      )}
-      <Progress work={work} />
-    </>
+    <p class="muted">
+      This group is {backup.planned ? "in" : "not in"} <code>RAFT_BACKUP_PLAN</code>, so the Worker's cron trigger{" "}
+      {backup.planned ? "backs it up" : "does not back it up"}. {finding?.text} {finding && adviceOf(finding)}
+    </p>
   );
 }

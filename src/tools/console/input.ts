@@ -1,7 +1,6 @@
 /** Parses what the user has typed, and throws an `Error` for ambiguous text. */
 
 import { parseDurationMs } from "../../support/time/duration.ts";
-import { timeIn } from "../shared/typed-time.ts";
 
 /**
  * Parses a positive limit. Returns null for an empty field, which means no limit.
@@ -40,12 +39,4 @@ export function listIn(text: string): string[] {
 /** Whether one of the texts contains what the user has typed, in upper or lower case. */
 export function matchesFilter(typed: string, ...texts: readonly string[]): boolean {
   return texts.some((text) => text.toLowerCase().includes(typed.toLowerCase()));
-}
-
-/** A revision, or a time that is local unless it has an offset. */
-export function momentIn(text: string): { readonly revision: number } | { readonly time: string } {
-  if (/^\d+$/.test(text.trim())) return { revision: Number(text) };
-  const time = timeIn(text);
-  if (time !== undefined) return { time };
-  throw new Error("Enter a revision, or a time such as 2026-01-31 18:00.");
 }

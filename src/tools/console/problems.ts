@@ -12,8 +12,10 @@ const errorWords: Readonly<Record<string, string | ((facts: Facts) => string | u
   unreachable: "The server does not respond. Check that it runs, and try again.",
   forbidden: "Your token may not do this. Sign out, and sign in with a token that has more rights.",
   group_not_found: "There is no such group. Check its name. To create a group, choose “New group” in Groups.",
-  group_deleted: "This group was deleted. To use its name again, choose “New group” in Groups.",
-  awaits_restore: "This group has started empty, although it has a backup. Choose “Restore…” in Backups.",
+  group_deleted:
+    "This group was deleted. To bring it back, choose “Restore…” in its Backups. To use its name for an empty group, choose “New group” in Groups.",
+  awaits_restore:
+    "This group has started empty, or its restore has not finished. Choose “Restore…” or “Finish…” in Backups.",
   unauthorized: "Your sign-in has ended: the token has expired or been revoked.",
   store_full: `The group has no space for this. Delete data, or ${raiseLimit} and raise its storage limit.`,
   compacted: ({ compact_revision: first }) =>
@@ -75,7 +77,7 @@ const adviceWords: Readonly<Record<string, string>> = {
   one_voter: "Choose “Add a node” in Cluster twice.",
   backup_failed: "“Back up now” in Backups tries again, and shows the reason.",
   backup_unmatched: "Compare the plan with the list in Groups.",
-  restore_unfinished: "If it no longer runs, restore that state again, or choose “Keep it as it is” in Backups.",
+  restore_unfinished: "If it no longer runs, choose “Finish…” or “Keep it as it is…” in Backups.",
 };
 
 /** The advice of a finding about a group of the store, for a user who may administer it. */

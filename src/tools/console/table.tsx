@@ -41,7 +41,9 @@ export function Table({ columns, numbers = [], rows }: TableOptions): VNode | nu
       <tbody>
         {rows.map(({ key, cells: [name, ...cells], actions, kind }) => (
           <tr key={key} class={kind}>
-            <th scope="row">{name}</th>
+            <th scope="row" data-label={first}>
+              {name}
+            </th>
             {others.map((column, at) => (
               <td key={column} data-label={column} class={classOf(column)}>
                 {cells[at]}

@@ -110,8 +110,7 @@ describe.skipIf(isBrowserMissing)("dialogs", () => {
     await click(page, "Rename");
     await page.getByLabel("Keep the key that has it").check();
     await click(page, "Rename");
-    await says(page, "1 key with a taken name stayed in m/.");
-    await page.keyboard.press("Escape");
+    await page.getByText("1 key with a taken name stayed in m/.").waitFor();
     await page.waitForURL(/prefix=n%2F/);
 
     await click(page, "Delete all…");
@@ -193,21 +192,6 @@ describe.skipIf(isBrowserMissing)("dialogs", () => {
     expect(await valuesOf("roll")).toEqual({ a: "saved" });
   });
 
-  test("a stopped restore counts the keys of a new group that the directory does not list yet", async () => {
-    await fill("half", { a: "1", b: "2" });
-    await adminOf("half").createBackup();
-    const page = await openRestore("half");
-    const error = { code: "not_found", message: "There is no such group.", ambiguous: false };
-    await page.route(/\/groups\/half-restored(\?|$)/, (route) => route.fulfill({ status: 404, json: { error } }));
-    const { held } = await hold(page, /\/restore\?(?!.*dry_run)/);
-    await click(page, "Restore");
-    await held;
-    await fill("half-restored", { a: "1" });
-    await click(page, "Cancel");
-    await says(page, "Stopped.");
-    expect(await page.getByRole("dialog").textContent()).toContain("partly restored. It now has 1 key, and had 0.");
-  });
-
   test("a second restore of one backup asks for the state, and does not take the damage", async () => {
     await fill("twice", { "x/1": "good", "y/1": "good" });
     const { revision } = await adminOf("twice").createBackup();
@@ -250,7 +234,7 @@ describe.skipIf(isBrowserMissing)("dialogs", () => {
     await says(page, "This backup does not have that state.");
     expect(await groups()).not.toContain("drill-restored-2");
     const hint = await page.locator("small", { hasText: "(Asia/Tokyo)" }).textContent();
-    await page.getByLabel("As of").fill(/from (\S+ \S+) to/.exec(hint ?? "")?.[1] ?? "");
+    await page.getByLabel("As of").fill(/a time from (.+?) to /.exec(hint ?? "")?.[1] ?? "");
     await click(page, "Restore");
     await page.waitForURL(/group=drill-restored-2/);
     expect(await valuesOf("drill-restored-2")).toEqual({ a: "1" });

@@ -11,8 +11,8 @@ import { indentJson, isJson, parses } from "./values.ts";
 const byteOrderMark = /^\uFEFF/;
 const lineEnd = /\r\n|\r|\n/g;
 
-function isOneLine(text: string): boolean {
-  return isJson(text) && !/[\r\n]/.test(text.trimEnd());
+export function isOneLine(text: string): boolean {
+  return isJson(text.replace(byteOrderMark, "")) && !/[\r\n]/.test(text.trimEnd());
 }
 
 /** JSON that has several lines keeps the layout of its author. */
@@ -21,11 +21,17 @@ export function textToEdit(stored: string): string {
   return isOneLine(text) ? indentJson(text) : text.replaceAll(lineEnd, "\n");
 }
 
-/** The reverse of `textToEdit`. */
-export function textToStore(edited: string, stored: string): string {
+/**
+ * The reverse of `textToEdit`.
+ *
+ * @param keepsLayout whether JSON of one line is stored as it was edited
+ */
+export function textToStore(edited: string, stored: string, keepsLayout = false): string {
   const text = stored.replace(byteOrderMark, "");
   const mark = stored.slice(0, stored.length - text.length);
-  return mark + (isOneLine(text) && parses(edited) ? withSpaces(edited, text) : withLineEnds(edited, text));
+  return (
+    mark + (!keepsLayout && isOneLine(text) && parses(edited) ? withSpaces(edited, text) : withLineEnds(edited, text))
+  );
 }
 
 /** Each line gets its own end back. An added line gets that of the first line. */

@@ -12,7 +12,7 @@ import { Button, Problem } from "../parts.tsx";
 import type { Session } from "../session.ts";
 import { CodeField } from "./code.tsx";
 import { Comparison } from "./comparison.tsx";
-import { textToEdit, textToStore } from "./edited-text.ts";
+import { isOneLine, textToEdit, textToStore } from "./edited-text.ts";
 import { isJsonType, findJsonSyntaxError } from "./json.ts";
 import { indentJson, isJson, textIn } from "./values.ts";
 import { type Content, isConflict, readVersion, type Version, writeOver } from "./version.ts";
@@ -39,8 +39,8 @@ function shownText({ value }: Version): string {
 }
 
 /** The user has edited only the value, so the other properties are those of the version that is replaced. */
-function contentOver(over: Version | null, base: Version, text: string): Content {
-  const value = new TextEncoder().encode(textToStore(text, textIn(base.value) ?? ""));
+function contentOver(over: Version | null, base: Version, text: string, keepsLayout: boolean): Content {
+  const value = new TextEncoder().encode(textToStore(text, textIn(base.value) ?? "", keepsLayout));
   if (over === null) return { ...base, value, lease: base.ttl === null ? null : base.lease };
   // The type of binary data would be wrong for a text.
   return { ...over, value, contentType: (textIn(over.value) === undefined ? base : over).contentType };
@@ -56,6 +56,11 @@ export function Editor({ session, first, present, reload, done, close }: Options
   const mayDiscard = useUnsaved(text !== untouched);
   const isCode = isJsonType(base.contentType) || isJson(untouched);
   const syntaxError = isCode ? findJsonSyntaxError(text) : null;
+  const wasOneLine = useMemo(() => isOneLine(textIn(base.value) ?? ""), [base]);
+  const [layoutChoice, setLayoutChoice] = useState<boolean>();
+  // On one line, an edit of the layout alone would change nothing.
+  const keepsLayout =
+    layoutChoice ?? (wasOneLine && text !== untouched && syntaxError === null && indentJson(text) === untouched);
 
   const field = useRef<HTMLTextAreaElement>(null);
   const question = useRef<HTMLDivElement>(null);
@@ -67,14 +72,14 @@ export function Editor({ session, first, present, reload, done, close }: Options
       const message = "Nothing was saved, because the key has changed. Its new version could not be read. Save again.";
       throw new Error(message, { cause: error });
     });
-    setConflict({ theirs, mine: contentOver(theirs, base, text) });
+    setConflict({ theirs, mine: contentOver(theirs, base, text, keepsLayout) });
   };
   const save = async (over: Version | null): Promise<void> => {
     setBusy(true);
     setProblem(undefined);
     setConflict(null);
     try {
-      await writeOver(session, base.name, contentOver(over, base, text), over);
+      await writeOver(session, base.name, contentOver(over, base, text, keepsLayout), over);
       done();
     } catch (error) {
       if (isConflict(error)) await ask().catch(setProblem);
@@ -103,6 +108,17 @@ export function Editor({ session, first, present, reload, done, close }: Options
         <p class={syntaxError === null ? "verdict muted" : "verdict notice bad"} role="status">
           {syntaxError === null ? "Valid JSON." : `This is not valid JSON. ${syntaxError}.`}
         </p>
+      )}
+      {wasOneLine && syntaxError === null && (
+        <label class="check">
+          <input
+            type="checkbox"
+            checked={!keepsLayout}
+            disabled={isBusy || conflict !== null}
+            onChange={(event) => setLayoutChoice(!event.currentTarget.checked)}
+          />{" "}
+          Store it on one line, as it was
+        </label>
       )}
       <Problem error={problem} />
       {conflict !== null ? (

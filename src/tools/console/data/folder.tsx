@@ -11,7 +11,6 @@ import { plural } from "../../../support/format.ts";
 import { useLoaded } from "../loading.ts";
 import { Button, Dialog, Problem, Waiting } from "../parts.tsx";
 import { coversKeys, describeRights, mayWrite, readablePrefixes } from "../rights.ts";
-import { go } from "../route.ts";
 import type { Session } from "../session.ts";
 import { CopyFolderDialog } from "./copy-dialog.tsx";
 import { Follow } from "./follow.tsx";
@@ -44,6 +43,8 @@ interface FolderOptions {
   readonly deleted: (folder: PastFolder) => void;
   /** Called after keys of an earlier revision were put back, with a summary for the user. */
   readonly returned: (outcome: string) => void;
+  /** Called after the folder was copied or renamed, with its new prefix and a summary. */
+  readonly copied: (to: string, outcome: string) => void;
 }
 
 export function Folder(options: FolderOptions): VNode | null {
@@ -190,10 +191,7 @@ function Contents(options: ContentsOptions): VNode {
           from={prefix}
           moves={dialog === "rename"}
           close={() => setDialog(null)}
-          done={(to) => {
-            changed();
-            go(link({ prefix: to }));
-          }}
+          done={options.copied}
         />
       )}
     </>

@@ -36,8 +36,7 @@ const joined = [
 const controls = String.raw`[\p{Cc}\p{Cf}\p{Zl}\p{Zp}]`;
 /** What else makes two names look alike: fillers, other blanks, and the page's own marks. */
 const lookalikes = String.raw`[\p{Default_Ignorable_Code_Point}[\p{Zs}--\x20]\u2800␣]|\\(?=u\{)`;
-const hiddenInText = new RegExp(`(${joined})|${controls}`, "gv");
-const hiddenInName = new RegExp(`(${joined})|${controls}|${lookalikes}`, "gv");
+const hidden = new RegExp(`(${joined})|${controls}|${lookalikes}`, "gv");
 /** A browser does not draw blanks at the ends of a text, and draws several as one. */
 const hiddenBlanks = /(?<=^|[ /]) | (?=$|[ /])/g;
 
@@ -48,12 +47,12 @@ function escaped(character: string, sequence: string | undefined): string {
 /** Returns a name with its invisible characters spelled out, and with `␣` for each blank that would not be seen. */
 export function shownName(name: string): string {
   if (name.startsWith(hexMark)) return `0x${name.slice(hexMark.length)}`;
-  return name.replaceAll(hiddenInName, escaped).replaceAll(hiddenBlanks, "␣");
+  return shownText(name).replaceAll(hiddenBlanks, "␣");
 }
 
-/** Returns a text with its control characters spelled out. */
+/** Returns a text with its invisible characters spelled out, so that different texts look different. */
 export function shownText(text: string): string {
-  return text.replaceAll(hiddenInText, escaped);
+  return text.replaceAll(hidden, escaped);
 }
 
 /** Whether a name contains the typed text, as it is stored, as it is shown, or without its invisible characters. */

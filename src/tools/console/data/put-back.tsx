@@ -8,6 +8,8 @@ import { Button, Dialog, Problem, Progress, Waiting } from "../parts.tsx";
 import type { Session } from "../session.ts";
 import { useWork, type Work } from "../work.ts";
 import { Comparison } from "./comparison.tsx";
+import { LaterWrites } from "./deletions.tsx";
+import { useArrival } from "./focus.ts";
 import { shownName } from "./names.ts";
 import {
   copyBack,
@@ -59,6 +61,7 @@ export function PutBackDialog({ session, folder, done, close }: Options & { read
         The keys that begin with <code>{shownName(folder.prefix)}</code> get the value, type, metadata and remaining TTL
         that they had at revision {formatCount(folder.revision)}. Keys that were created since then stay.
       </p>
+      <LaterWrites session={session} folder={folder} signal={closing.signal} />
       <Problem error={plan.error} retry={plan.reload} />
       {plan.value === undefined && plan.error === undefined && <Waiting />}
       {plan.value?.length === 0 && <p>None of them has changed since, so there is nothing to put back.</p>}
@@ -138,7 +141,7 @@ export function UndoNotice({ session, folder, done }: Options): VNode | null {
   };
   return (
     <>
-      <p class="notice" role="status">
+      <p ref={useArrival()} class="notice" role="status" tabIndex={-1}>
         The keys that begin with <code>{shownName(folder.prefix)}</code> were deleted.{" "}
         {work.isBusy ? <Button onClick={work.stop}>Stop</Button> : <Button onClick={undo}>Put them back</Button>}
       </p>

@@ -70,7 +70,7 @@ export function RevertDialog(options: Options): VNode | null {
         <>
           {!dropsTtl && (
             <p class="notice">
-              <strong>The key will expire.</strong> It gets the time that it had left at this revision
+              <strong>The key will expire.</strong> It gets the time that this version had left
               {earlier.ttl !== null && `, at most ${describeTtl(earlier)}`}.
             </p>
           )}

@@ -151,17 +151,6 @@ export async function readHistory(
   return { changes, cursor: page.cursor };
 }
 
-/** Returns the time of a revision, or null if the history does not have it. The API has times only for the changes of a key. */
-export async function readTimeOf({ client }: Session, revision: number): Promise<Date | null> {
-  for await (const message of client.watch({ all: true, from: revision, signal: AbortSignal.timeout(3000) })) {
-    const entry = message.type === "changes" ? message.changes[0]?.entry : undefined;
-    if (entry?.modRevision !== revision) break;
-    const [change] = (await client.history(entry.keyBytes, { limit: 1, cursor: String(revision + 1) })).revisions;
-    return change?.entry.modRevision === revision ? change.updatedAt : null;
-  }
-  return null;
-}
-
 /** As many as one transaction can delete. */
 export const maxSelected = 128;
 

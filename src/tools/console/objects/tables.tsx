@@ -4,7 +4,7 @@ import type { VNode } from "preact";
 import { useRef, useState } from "preact/hooks";
 import type { RaftAdmin, RowOptions, TableList } from "../../../client/index.ts";
 import { plural } from "../../../support/format.ts";
-import { cellText, rowCountText } from "../../shared/table-text.ts";
+import { rowCountText } from "../../shared/table-text.ts";
 import { shownText } from "../data/names.ts";
 import { Freshness } from "../freshness.tsx";
 import { useLoaded } from "../loading.ts";
@@ -13,6 +13,7 @@ import { Filter, Waiting } from "../parts.tsx";
 import { go, linkTo, type Route } from "../route.ts";
 import type { Session } from "../session.ts";
 import { Table } from "../table.tsx";
+import { RowCell } from "./cell.tsx";
 
 type Choice = Readonly<Record<string, string | undefined>>;
 
@@ -103,7 +104,8 @@ function Rows({ admin, table, columns, choice }: RowsOptions): VNode {
   const [typed, setTyped] = useState({ column, operator, value: value ?? "" });
   const filter = value === undefined ? {} : ({ column, operator, value } as RowOptions);
   const { after } = pages;
-  const loaded = useLoaded(() => admin.listRows(table, { ...pageOptions, ...filter, node, after }), after ?? "");
+  const request = { ...pageOptions, ...filter, node, after };
+  const loaded = useLoaded(() => admin.listRows(table, request), after ?? "");
   const page = loaded.value;
   const next = page?.next ?? null;
   const apply = (event: Event): void => {
@@ -146,7 +148,9 @@ function Rows({ admin, table, columns, choice }: RowsOptions): VNode {
                 columns={page.columns.map(shownText)}
                 rows={page.rows.map((row, at) => ({
                   key: String(at),
-                  cells: row.map((cell) => shownText(cellText(cell))),
+                  cells: row.map((_, position) => (
+                    <RowCell key={position} {...{ admin, page, request }} row={at} column={position} />
+                  )),
                 }))}
               />
             </div>

@@ -11,42 +11,63 @@ import type { Session } from "../session.ts";
 import type { Work } from "../work.ts";
 import { Restoration } from "./restoration.ts";
 import { describeSpan, describeState, lastStateOf, momentOf, noSuchState, type State, typedMoment } from "./states.ts";
-import { suggestTarget } from "./target.ts";
+import { suggestTarget, type Unfinished } from "./target.ts";
 
 interface Options {
   readonly session: Session;
   readonly backup: Backup;
+  /** Whether the backup is of a deleted group. */
+  readonly former: boolean;
+  readonly unfinished: readonly Unfinished[];
   readonly close: () => void;
 }
 
 /** The last restore of this tab. It has extended its backup, so the list no longer shows the state that it took. */
 let lastRestore: { readonly group: string; readonly id: string; readonly state: State } | undefined;
 
-/** The end of a backup at this tab's first attempt to restore it. Even a refused one can extend the backup. */
+/** The end of a backup before this tab's attempts, until one succeeds. Even a refused one can extend the backup. */
 let firstAttempt: typeof lastRestore;
 
-function statesOf(group: string, backup: Backup): (readonly [State, string])[] {
+/** Returns the states on offer in the order of their revisions, each revision once. */
+function statesOf({ session: { group }, backup, former, unfinished }: Options): (readonly [State, string])[] {
   const last = lastStateOf(backup);
-  const earlier = lastRestore?.group === group && lastRestore.id === backup.id ? lastRestore.state : undefined;
-  const states: (readonly [State, string])[] = [[backup, `The copy of ${describeState(backup, backup.keys)}`]];
-  if (earlier && earlier.revision > backup.revision && earlier.revision < last.revision) {
-    states.push([earlier, `The state that you restored before, of ${describeState(earlier)}`]);
-  }
-  const end = firstAttempt?.group === group && firstAttempt.id === backup.id ? firstAttempt.state : undefined;
-  if (end && end.revision < last.revision && states.every(([{ revision }]) => revision !== end.revision)) {
-    states.push([end, `The last state before your first attempt, of ${describeState(end)}`]);
-  }
-  if (last.revision > backup.revision) {
-    const text = `The last state, of ${describeState(last, backup.until_keys)}, with all changes since the copy, good or bad`;
-    states.push([last, text]);
-  }
-  return states;
+  const ofBackup = (own: typeof lastRestore): State[] =>
+    own?.group === group && own.id === backup.id ? [own.state] : [];
+  const begun = unfinished.filter(
+    ({ from, options }) => (from ?? group) === group && (options?.former ?? false) === former,
+  );
+  const between = [
+    ...begun.map((state) => [state, "The state of the unfinished restore"] as const),
+    ...ofBackup(lastRestore).map((state) => [state, "The state that you restored before"] as const),
+    ...ofBackup(firstAttempt).map((state) => [state, "The last state before your first attempt"] as const),
+  ].filter(([{ revision }], at, all) => {
+    const isFirst = all.findIndex(([other]) => other.revision === revision) === at;
+    return isFirst && revision > backup.revision && revision < last.revision;
+  });
+  const lastText = `The last state, of ${describeState(last, backup.until_keys)}, with all changes since the copy, good or bad`;
+  return [
+    [backup, `The copy of ${describeState(backup, backup.keys)}`],
+    ...between
+      .toSorted(([one], [other]) => one.revision - other.revision)
+      .map(([state, text]) => [state, `${text}, of ${describeState(state)}`] as const),
+    ...(last.revision > backup.revision ? [[last, lastText] as const] : []),
+  ];
 }
 
-export function RestoreDialog({ session, backup, close }: Options): VNode {
+function introductionOf(group: string, suggestion: string | undefined, former: boolean): string {
+  if (suggestion !== group) {
+    return "It is safest to restore into a new group, check the result, and then switch your programs to that group.";
+  }
+  return former
+    ? `A restore into ${group} creates it again. Tokens that named the deleted group have no access to it.`
+    : `If ${group} has keys, you see what the restore would change before it begins.`;
+}
+
+export function RestoreDialog(options: Options): VNode {
+  const { session, backup, former, close } = options;
   const suggestion = useLoaded(() => suggestTarget(session), session.group);
   const [typedInto, setInto] = useState<string>();
-  const [states] = useState(() => statesOf(session.group, backup));
+  const [states] = useState(() => statesOf(options));
   // A restore backs up the damage first, so the last state is no safe default. The copy may be much too old.
   const [chosen, setChosen] = useState(states.length === 1 ? "0" : undefined);
   const [typed, setTyped] = useState("");
@@ -60,10 +81,12 @@ export function RestoreDialog({ session, backup, close }: Options): VNode {
     // The suggestion must not move on once the restore has created its group.
     setInto(into);
     const [state] = states[Number(chosen)] ?? [];
-    const request = { into, moment: state ? momentOf(state) : typedMoment(backup, typed), only, isExact };
+    const known = states.map(([one]) => one);
+    const moment = state ? momentOf(state) : typedMoment(backup, known, typed);
+    const request = { into, moment, options: { ...(only !== "" && { only }), exact: isExact, former } };
     const fields = JSON.stringify(request);
     if (current.current?.fields !== fields || current.current.restoration.isComplete) {
-      current.current = { fields, restoration: new Restoration(session, request) };
+      current.current = { fields, restoration: new Restoration(session, request, known, "Restore") };
     }
     if (firstAttempt?.group !== session.group || firstAttempt.id !== backup.id) {
       firstAttempt = { group: session.group, id: backup.id, state: lastStateOf(backup) };
@@ -72,6 +95,7 @@ export function RestoreDialog({ session, backup, close }: Options): VNode {
       throw hasCode(error, "not_found") && state === undefined ? noSuchState(backup) : error;
     });
     lastRestore = { group: session.group, id: backup.id, state: restored };
+    firstAttempt = undefined;
     restoredInto.current = into;
   };
   const into = typedInto ?? suggestion.value ?? "";
@@ -80,13 +104,13 @@ export function RestoreDialog({ session, backup, close }: Options): VNode {
       title="Restore a state"
       action="Restore"
       perform={perform}
-      toFinish="To finish, press Restore again, or restore the same state later."
+      toFinish="To finish, press Restore again, or later choose Finish in Backups."
       close={() => {
         close();
         if (restoredInto.current !== undefined) go(linkTo("data", { group: restoredInto.current }));
       }}
     >
-      <p>It is safest to restore into a new group, check the result, and then switch your programs to that group.</p>
+      <p>{introductionOf(session.group, suggestion.value, former)}</p>
       <Field label="Into the group" value={into} onInput={setInto} />
       <Choice
         label="State"

@@ -2,9 +2,7 @@
 
 import type { Backup } from "../../../client/index.ts";
 import { formatCount, formatTime, plural } from "../../../support/format.ts";
-import { momentIn } from "../input.ts";
-
-export type Moment = ReturnType<typeof momentIn>;
+import { type Moment, momentIn } from "../moments.ts";
 
 export interface State {
   readonly revision: number;
@@ -20,33 +18,41 @@ export function describeState({ revision, time }: State, keys: number | null = n
   return `${formatTime(time)} (revision ${formatCount(revision)}${keys === null ? "" : `, ${plural(keys, "key")}`})`;
 }
 
-export function lastStateOf({ until_revision: revision, until: time }: Backup): State {
-  return { revision, time };
+/** A revision lasts from its write to the next one, so it has many times. A dialog names it by only one of them. */
+export function knownAs(state: State, known: readonly State[]): State {
+  return known.find(({ revision }) => revision === state.revision) ?? state;
 }
 
-/** Local time as the field takes it, such as `2026-01-31 18:00:00`. */
-export function typedTime(time: string): string {
-  const date = new Date(time);
-  const local = new Date(date.getTime() - date.getTimezoneOffset() * 60_000);
-  return local.toISOString().slice(0, 19).replace("T", " ");
+export function lastStateOf(backup: Backup): State {
+  return knownAs({ revision: backup.until_revision, time: backup.until }, [backup]);
 }
 
-export function describeSpan({ time, until, revision, until_revision: last }: Backup): string {
+export function describeSpan(backup: Backup): string {
   const zone = new Intl.DateTimeFormat().resolvedOptions().timeZone;
-  return `a time from ${typedTime(time)} to ${typedTime(until)} (${zone}), or a revision from ${revision} to ${last}`;
+  const [first, last] = [backup, lastStateOf(backup)];
+  const revisions = `a revision from ${formatCount(first.revision)} to ${formatCount(last.revision)}`;
+  return `${revisions}, or a time from ${formatTime(first.time)} to ${formatTime(last.time)} (${zone})`;
 }
 
-/** A state after the backup's last one is allowed, because the server then backs up the latest changes first. */
-export function typedMoment(backup: Backup, text: string): Moment {
-  // The page shows times without their milliseconds.
-  const shown = [backup, lastStateOf(backup)].find(({ time }) => typedTime(time) === text.trim());
-  if (shown !== undefined) return momentOf(shown);
+/**
+ * A state after the backup's last one is allowed, because the server then backs up the latest changes first.
+ *
+ * @param shown the states whose times the page has printed, without their milliseconds
+ */
+export function typedMoment(backup: Backup, shown: readonly State[], text: string): Moment {
   const moment = momentIn(text);
-  const isOutside =
-    "revision" in moment
-      ? moment.revision < Math.max(1, backup.revision)
-      : Date.parse(moment.time) < Date.parse(backup.time) || Date.parse(moment.time) > Date.now();
-  if (isOutside) throw noSuchState(backup);
+  if ("revision" in moment) {
+    if (moment.revision < Math.max(1, backup.revision)) throw noSuchState(backup);
+    return moment;
+  }
+  const timeMs = Date.parse(moment.time);
+  const [meant, other] = shown.filter(({ time }) => new Date(time).setMilliseconds(0) === timeMs);
+  if (meant !== undefined && other !== undefined) {
+    const [one, another] = [meant, other].map(({ revision }) => formatCount(revision));
+    throw new Error(`The revisions ${one} and ${another} are both of that second. Enter a revision.`);
+  }
+  if (meant !== undefined) return momentOf(meant);
+  if (timeMs < Date.parse(backup.time) || timeMs > Date.now()) throw noSuchState(backup);
   return moment;
 }
 
