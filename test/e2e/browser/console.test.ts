@@ -622,11 +622,11 @@ describe.skipIf(browserPath === undefined)("the console", () => {
   });
 
   test("draws the entry that a cut-off leader could not commit beside that of its successor, and then replaces it", async () => {
-    const page = await open("#/live?group=forked");
-    await page.getByRole("button", { name: "Pause" }).click();
     const write = (): Promise<Response> =>
       fetch(new URL("/v1/groups/forked/kv/a", cluster.url), { method: "PUT", body: "1" });
     await write();
+    const page = await open("#/live?group=forked");
+    await page.getByRole("button", { name: "Pause" }).click();
     const leader = await leaderOn(page);
     const other = leader === "n1" ? "n2" : "n1";
     const titles = (node: string): Promise<string[]> =>
