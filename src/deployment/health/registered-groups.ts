@@ -271,10 +271,13 @@ export async function listRegistered(
   readonly groups: readonly ListedGroup[];
   readonly next: string | null;
   readonly missing: readonly string[];
+  readonly has_store: boolean;
 }> {
   const [lastBinding = "", lastGroup = ""] = after.split("/");
   const rows: { readonly binding: ReplicatedBinding; readonly one: RegisteredGroup }[] = [];
-  const { known, unsure } = await (chosen === undefined ? replicatedBindings(env) : chosenBinding(env, chosen));
+  const { known, unsure, hasStore } = await (chosen === undefined
+    ? replicatedBindings(env)
+    : chosenBinding(env, chosen));
   const missing = [...unsure];
   for (const binding of known) {
     if (binding.name < lastBinding || rows.length > limit) continue;
@@ -299,5 +302,10 @@ export async function listRegistered(
     };
   });
   const last = rows.length > limit ? rows[limit - 1] : undefined;
-  return { groups, next: last === undefined ? null : `${last.binding.name}/${last.one.group}`, missing };
+  return {
+    groups,
+    next: last === undefined ? null : `${last.binding.name}/${last.one.group}`,
+    missing,
+    has_store: hasStore,
+  };
 }

@@ -91,13 +91,13 @@ export async function replicatedBindings(env: Env): Promise<ReplicatedBindings> 
 }
 
 /** Like `replicatedBindings`, for one binding that the caller has named. */
-export async function chosenBinding(env: Env, name: string): Promise<Omit<ReplicatedBindings, "hasStore">> {
+export async function chosenBinding(env: Env, name: string): Promise<ReplicatedBindings> {
   const [, binding] = classBindings(env).find(([other]) => other === name) ?? [];
   if (binding === undefined) throw new ApiError("not_found", `The Worker has no Durable Object binding ${name}.`);
-  const { known, unsure } = await replicatedBindings(env);
+  const { known, unsure, hasStore: isStore } = await replicatedBindings(env);
   const own = { name, env: { ...env, RAFT_NODE: binding } };
   const isKnown = known.some((one) => registryIdOf(one.env) === registryIdOf(own.env));
-  return { known: isKnown ? [own] : [], unsure: unsure.filter((other) => other === name) };
+  return { hasStore: isStore, known: isKnown ? [own] : [], unsure: unsure.filter((other) => other === name) };
 }
 
 /** Returns for each binding whether it has replicated groups, or undefined if that is unknown. */

@@ -357,6 +357,7 @@ export function deploymentDescription(): ResourceDescription {
             ),
             next: nullable(text),
             missing: described(listOf(text), "The bindings whose groups can't be listed now."),
+            has_store: described(boolean, "Whether the Worker also has the key-value store."),
           }),
         ),
         errors: ["not_found", "misconfigured"],

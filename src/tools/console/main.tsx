@@ -83,7 +83,7 @@ function Page({ session, route, hasStore, hasGroup, notice, signOut }: PageOptio
   const tabs = hasGroup ? tabsOf(found.value, isLive).filter(([view]) => mayOpen(rights, view)) : null;
   const content = (): VNode => {
     if (!mayOpen(rights, route.view) || !coversGroup(rights, group)) return <Refusal rights={rights} group={group} />;
-    if (route.view === "groups") return <GroupsView session={session} />;
+    if (route.view === "groups") return <GroupsView session={session} hasStore={hasStore} />;
     if (route.view === "tokens") {
       return <TokensView session={isBound(group) ? new Session(session.token, defaultGroup, rights) : session} />;
     }

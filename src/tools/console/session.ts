@@ -51,11 +51,23 @@ export class Session {
   async enter(): Promise<Entrance> {
     try {
       const caller = await this.admin.whoAmI();
-      return { rights: caller, hasStore: true, expiresAt: caller.expires_at };
+      return {
+        rights: caller,
+        hasStore: caller.name !== null || (await this.hasStore()),
+        expiresAt: caller.expires_at,
+      };
     } catch (error) {
       if (!(error instanceof RaftError) || error.code !== "not_found") throw error;
-      return { rights: allRights, hasStore: (await this.admin.listClasses()).has_store, expiresAt: null };
+      return { rights: allRights, hasStore: false, expiresAt: null };
     }
+  }
+
+  /** `RAFT_NODE` can have a state machine in place of the store. A registry that is down must not hold up the page. */
+  private async hasStore(): Promise<boolean> {
+    const page = await this.admin
+      .listRegisteredGroups({ limit: 1, signal: AbortSignal.timeout(2000) })
+      .catch(() => null);
+    return page?.has_store !== false;
   }
 
   /**

@@ -23,7 +23,6 @@ export interface Listed {
 
 export interface GroupListing {
   readonly groups: readonly Listed[];
-  readonly hasStore: boolean;
   /** Whether a source has more groups than were read. */
   readonly isCut: boolean;
   /** A sentence for each source that could not be read. */
@@ -34,7 +33,7 @@ const limit = 1000;
 const maxAsked = 20;
 
 /** One source that fails must not hide the others. @param isWhole whether to read more than one page of each source */
-export async function readListing(admin: RaftAdmin, isWhole: boolean): Promise<GroupListing> {
+export async function readListing(admin: RaftAdmin, hasStore: boolean, isWhole: boolean): Promise<GroupListing> {
   const gaps = new Set<string>();
   let isCut = false;
   const read = async <Item>(
@@ -66,7 +65,7 @@ export async function readListing(admin: RaftAdmin, isWhole: boolean): Promise<G
       return [objects.flatMap((object) => savedObject(one, object)), next];
     });
   const [deployment] = await read("The backups of objects", async () => [[await admin.listClasses()], null]);
-  const { has_store: hasStore = true, has_bucket: hasBucket = false, classes = [] } = deployment ?? {};
+  const { has_bucket: hasBucket = false, classes = [] } = deployment ?? {};
   const [registered, ...others] = await Promise.all([
     read("Objects and state machines", async (after) => {
       const { groups, next, missing } = await admin.listRegisteredGroups({ limit, after, names: !hasBucket });
@@ -95,7 +94,7 @@ export async function readListing(admin: RaftAdmin, isWhole: boolean): Promise<G
   const groups = [...byName.values()].toSorted(
     (one, other) => rank(one) - rank(other) || collator.compare(one.name, other.name),
   );
-  return { groups, hasStore, isCut, gaps: [...gaps] };
+  return { groups, isCut, gaps: [...gaps] };
 }
 
 /**

@@ -27,13 +27,13 @@ const kindWords = { object: "object", machine: "state machine" };
 
 type OpenDialog = { readonly kind: "new" } | { readonly kind: "limits" | "delete"; readonly group: string };
 
-export function GroupsView({ session }: { readonly session: Session }): VNode {
+export function GroupsView({ session, hasStore }: { readonly session: Session; readonly hasStore: boolean }): VNode {
   const pages = usePager<number>();
   const [filter, setFilter] = useState("");
   const [isOnlyUnwell, setOnlyUnwell] = useState(false);
   const [isWhole, setWhole] = useState(false);
-  const listing = useLoaded(() => readListing(session.admin, isWhole), "");
-  const { groups: all = [], hasStore = false, isCut = false, gaps = [] } = listing.value ?? {};
+  const listing = useLoaded(() => readListing(session.admin, hasStore, isWhole), "");
+  const { groups: all = [], isCut = false, gaps = [] } = listing.value ?? {};
   // A deployment can have very many groups, so only a search or a further page reads them all.
   if (isCut && !isWhole && (filter !== "" || isOnlyUnwell || pages.after !== undefined)) {
     setWhole(true);
