@@ -43,7 +43,8 @@ test("an object shows its rows and stored values, and none of its private tables
   });
   const json = '{"items":[["tea","2"]],"at":"1970-01-01T00:00:00.000Z"}';
   const values = await admin.listRows("replicated_values", { column: "value", operator: "~", value: "tea" });
-  expect(values.rows).toEqual([["cart", { type: "stored", text: json }]]);
+  const literal = '{"items":Map([["tea",2n]]),"at":Date("1970-01-01T00:00:00.000Z")}';
+  expect(values.rows).toEqual([["cart", { type: "stored", text: json, literal }]]);
   await expect(admin.listRows("replicated_values", { column: "value", value: "tea" })).rejects.toThrow("must be ~");
   await expect(admin.listRows("replicated_calls")).rejects.toThrow("The tables are: replicated_values, t.");
   await expect(admin.listRows("raft_log")).rejects.toThrow("There is no table");

@@ -63,8 +63,8 @@ test("a long value, a cycle and a value that repeats itself are shown from their
   const cycle: unknown[] = [1];
   cycle.push(cycle);
   const repeated = Array.from({ length: 40 }).reduce((inner) => [inner, inner], 1);
-  expect([cellOf("x".repeat(2_000_000), 4), cellOf(cycle), cellOf(repeated, 4)].map(cellText)).toEqual([
-    '"xxx… (2.0 MB)',
+  expect([cellOf("a".repeat(2_000_000), 4), cellOf(cycle), cellOf(repeated, 4)].map(cellText)).toEqual([
+    '"aaa… (2.0 MB)',
     "[1,[Circular]]",
     expect.stringMatching(/^\[{4}… /),
   ]);

@@ -21,7 +21,7 @@ import { maxImportKeyLength } from "../import/import.ts";
 import { executeRestore } from "../restore/execute.ts";
 import { planRestore } from "../restore/plan.ts";
 import type { Restore } from "../restore/restore.ts";
-import { pause } from "../../../support/time/time.ts";
+import { awaitUpTo } from "../../../support/time/time.ts";
 import type { RestoreRequest } from "../restore/request.ts";
 import type { WantedMoment } from "../restore/restore-point.ts";
 import { exposedRecords, leaseTtlMsOf, revivesTokensIn } from "./transfer-routes.ts";
@@ -75,7 +75,7 @@ async function* withProgress(restore: Restore, outcome: EventBatches): EventBatc
     () => true,
   );
   for (let [isOver, sent] = [false, ""]; !isOver;) {
-    isOver = await Promise.race([ended, pause(disconnectCheckMs).then(() => false)]);
+    isOver = (await awaitUpTo(ended, disconnectCheckMs)) === true;
     const json = JSON.stringify(restore.progress);
     if (json !== sent) yield [{ event: "progress", data: restore.progress }];
     sent = json;

@@ -7,7 +7,7 @@ import { useLoaded } from "../loading.ts";
 import { Button, Problem } from "../parts.tsx";
 import type { Session } from "../session.ts";
 import { bytesOfName, folderOf, shownName } from "./names.ts";
-import { type Deletion, type Range, readChangeTime, readDeletions } from "./past.ts";
+import { type KeyDeletion, type Range, readChangeTime, readDeletions } from "./past.ts";
 import type { PastFolder } from "./put-back-plan.ts";
 
 interface Options {
@@ -23,13 +23,13 @@ const [firstShown, maxKept] = [3, 200];
 
 export function Deletions({ session, prefix, range, revision, choose }: Options): VNode {
   /** The latest first. */
-  const [found, setFound] = useState<readonly Deletion[]>([]);
+  const [found, setFound] = useState<readonly KeyDeletion[]>([]);
   const [problem, setProblem] = useState<unknown>();
   const [length, setLength] = useState(firstShown);
   useEffect(() => {
     const end = new AbortController();
     const read = async (): Promise<void> => {
-      let all: readonly Deletion[] = [];
+      let all: readonly KeyDeletion[] = [];
       for await (const deletion of readDeletions(session, prefix, range, end.signal)) {
         all = [deletion, ...all.slice(all[0]?.revision === deletion.revision ? 1 : 0, maxKept)];
         setFound(all);
@@ -65,12 +65,12 @@ export function Deletions({ session, prefix, range, revision, choose }: Options)
   );
 }
 
-function namesOf({ name, keys }: Deletion, prefix: string): string {
+function namesOf({ name, keys }: KeyDeletion, prefix: string): string {
   const shown = `“${shownName(name.startsWith(prefix) ? name.slice(folderOf(prefix).length) || name : name)}”`;
   return keys === 1 ? `${shown} was` : `${shown} and ${plural(keys - 1, "other key")} were`;
 }
 
-function Details({ session, deletion }: { readonly session: Session; readonly deletion: Deletion }): VNode {
+function Details({ session, deletion }: { readonly session: Session; readonly deletion: KeyDeletion }): VNode {
   const time = useLoaded(() => readChangeTime(session, deletion.name, deletion.revision), "").value;
   return (
     <small class="muted">

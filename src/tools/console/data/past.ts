@@ -67,7 +67,7 @@ export async function findRevision(session: Session, { first, last }: Range, tim
 }
 
 /** The deletions of one revision, or of several in a row. */
-export interface Deletion {
+export interface KeyDeletion {
   /** The first of those revisions. */
   readonly revision: number;
   readonly lastRevision: number;
@@ -85,9 +85,9 @@ export async function* readDeletions(
   prefix: string,
   { first, last }: Pick<Range, "first" | "last">,
   signal: AbortSignal,
-): AsyncGenerator<Deletion, void> {
+): AsyncGenerator<KeyDeletion, void> {
   const span = prefix === "" ? { all: true as const } : { prefix: bytesOfName(prefix) };
-  let run: Deletion | undefined;
+  let run: KeyDeletion | undefined;
   const watch = client.watch({ ...span, from: first + 1, events: "delete", progressMs: minProgressMs, signal });
   for await (const message of watch) {
     if (message.type !== "changes") return;

@@ -1,4 +1,4 @@
-/** The data view. It is a fifth of the console's script, so the other views load without it. */
+/** Loads the data view when it is opened, because it is a fifth of the console's script. */
 
 import { onDemand } from "../on-demand.tsx";
 
