@@ -47,7 +47,7 @@ async function readUseOf({ admin }: Session, name: string): Promise<"free" | "ta
   }
 }
 
-export interface Deletion {
+export interface BegunDeletion {
   readonly group: string;
   /** The nodes that still have data of the group. */
   readonly remaining: readonly string[];
@@ -58,7 +58,7 @@ export interface Deletion {
 interface DeleteOptions {
   readonly session: Session;
   readonly group: string;
-  readonly done: (deletion: Deletion) => void;
+  readonly done: (deletion: BegunDeletion) => void;
   readonly close: () => void;
 }
 
@@ -87,8 +87,8 @@ export function DeleteGroup({ session, group, done, close }: DeleteOptions): VNo
 
 interface UnfinishedOptions {
   readonly session: Session;
-  readonly deletion: Deletion;
-  readonly done: (deletion: Deletion) => void;
+  readonly deletion: BegunDeletion;
+  readonly done: (deletion: BegunDeletion) => void;
 }
 
 /** The list of groups leaves out a group as soon as its deletion begins, so this notice stands for it. */

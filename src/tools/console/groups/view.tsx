@@ -16,7 +16,7 @@ import { defaultGroup } from "../rights.ts";
 import { linkToGroup } from "../route.ts";
 import type { Session } from "../session.ts";
 import { Table } from "../table.tsx";
-import { DeleteGroup, type Deletion, NewGroup, UnfinishedDeletion } from "./dialogs.tsx";
+import { DeleteGroup, type BegunDeletion, NewGroup, UnfinishedDeletion } from "./dialogs.tsx";
 import { readSurvey, type Trouble, troubleOf, useGroupStates } from "./health.ts";
 import { GroupLimits } from "./limits.tsx";
 import { type Listed, readListing } from "./listing.ts";
@@ -54,8 +54,8 @@ export function GroupsView({ session, hasStore }: { readonly session: Session; r
   const unwell = all.filter(troubleIn);
   const unavailable = unwell.filter((one) => troubleIn(one)?.available === false).slice(0, maxNotices);
   const [dialog, setDialog] = useState<OpenDialog | null>(null);
-  const [deletions, setDeletions] = useState<readonly Deletion[]>([]);
-  const deleted = (deletion: Deletion): void => {
+  const [deletions, setDeletions] = useState<readonly BegunDeletion[]>([]);
+  const deleted = (deletion: BegunDeletion): void => {
     setDeletions((before) => [
       ...before.filter(({ group }) => group !== deletion.group),
       ...(deletion.remaining.length > 0 ? [deletion] : []),
