@@ -54,6 +54,8 @@ export class EffectRunner {
   private readonly host: EffectHost;
   private queue: EffectQueue | null = null;
   private readonly busy = new Set<string>();
+  /** The queues whose failure has not committed yet. That record says when to try again. */
+  private readonly failed = new Set<string>();
   /**
    * For each target, the number of the last effect that was made but is still in the table, because its result has not
    * committed yet.
@@ -81,13 +83,14 @@ export class EffectRunner {
   /** Begins with the effects that are due. */
   check(queue = this.queue): void {
     this.queue = queue;
-    if (queue === null || !this.host.leads() || !this.hasSlot()) return;
+    if (queue === null || !this.host.leads() || !this.hasSlot() || this.isFull) return;
     const open = this.read(() => queue.targets()) ?? [];
     // The lanes of a slow target must not take every call that becomes free.
     for (const mayShare of [false, true]) {
       for (const target of open) {
         if (!this.hasSlot()) return;
-        if (!this.busy.has(target) && (mayShare || !this.isCalled(target))) this.proceed(target);
+        if (this.busy.has(target) || this.failed.has(target)) continue;
+        if (mayShare || !this.isCalled(target)) this.proceed(target);
       }
     }
   }
@@ -125,9 +128,10 @@ export class EffectRunner {
     share.hold(bytes, maxReservedMs);
     this.host.make(next, (attempt) => {
       share.release();
+      // The queue competes with the others for the next call.
+      this.busy.delete(target);
       if (losses === this.losses) this.take(attempt);
-      else this.busy.delete(target);
-      if (!this.busy.has(target)) this.check();
+      this.check();
     });
   }
 
@@ -158,8 +162,7 @@ export class EffectRunner {
     const { target, number, kind } = attempt;
     this.made.set(target, number);
     this.unreported.push(attempt);
-    // After a failure the state says when to try again. After a result the queue competes with the others for the next call.
-    if (kind !== "failed") this.busy.delete(target);
+    if (kind === "failed") this.failed.add(target);
     this.report();
   }
 
@@ -171,7 +174,7 @@ export class EffectRunner {
     this.host.report(batch, (isStored) => {
       this.reporting = [];
       if (isStored) this.reported(batch);
-      else this.lose([...batch, ...this.unreported]);
+      else this.lose();
       this.report();
       this.check();
     });
@@ -179,7 +182,7 @@ export class EffectRunner {
 
   private reported(batch: readonly Attempt[]): void {
     for (const { target, number, kind } of batch) {
-      if (kind === "failed") this.busy.delete(target);
+      if (kind === "failed") this.failed.delete(target);
       if (kind === "failed" || this.made.get(target) === number) this.made.delete(target);
     }
   }
@@ -188,8 +191,8 @@ export class EffectRunner {
    * Discards results that could not be reported. Their effects happen again, with the same ids. So must all that
    * followed them, or their targets would get them in another order.
    */
-  private lose(attempts: readonly Attempt[]): void {
-    for (const { target, kind } of attempts) if (kind === "failed") this.busy.delete(target);
+  private lose(): void {
+    this.failed.clear();
     this.unreported = [];
     this.made.clear();
     this.losses += 1;

@@ -125,6 +125,18 @@ test("a failure whose result was lost does not hold up its target", () => {
   expect(world.called).toEqual([1, 2]);
 });
 
+test("failing lanes take no call while their failures are stored, so these share few commands", () => {
+  const numbers = Array.from({ length: 300 }, (_, place) => place + 1);
+  for (const number of numbers) world.add(`lane ${number}`, number);
+  const [made, commands] = [[] as number[], [] as number[][]];
+  while (world.reports.length > 0 || world.called.length > 0) {
+    if (world.called.length > 0) made.push(world.answer("failed"));
+    else commands.push(world.store());
+  }
+  expect([made, commands.flat()]).toEqual([numbers, numbers]);
+  expect(commands.length).toBeLessThan(20);
+});
+
 test("while the log takes no results, few further effects begin", () => {
   world.add("a", ...Array.from({ length: 300 }, (_, place) => place + 1));
   let made = 0;
