@@ -13,6 +13,8 @@ import { DataSize } from "../../src/classes/tables/data-size.ts";
 import { exportedTables } from "../../src/classes/transfer/table-export.ts";
 import { listTables } from "../../src/node/tables/shown-tables.ts";
 import { machineTables, readDefinitions } from "../../src/support/sql/definitions.ts";
+import { readFirstRows } from "../../src/support/sql/key-ranges.ts";
+import { readShape, toRead } from "../../src/support/sql/table-shape.ts";
 import type { Sql } from "../../src/support/sql/sql.ts";
 import { collect } from "../support/collect.ts";
 import { virtualTables } from "../support/drawn-tables.ts";
@@ -126,5 +128,18 @@ test.each(Object.entries(readers))("ten times the tables make %s read ten times 
     };
     const few = rowsWith(10);
     expect(rowsWith(100)).toBeLessThan(11 * few);
+  });
+});
+
+test("a slice of large rows measures few of those that follow", async () => {
+  await runInDurableObject(env.RAFT_NODE.getByName("slices/n1"), (_, { storage: { sql } }) => {
+    const numbers = "WITH RECURSIVE k (i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM k LIMIT 300)";
+    sql.exec(`CREATE TABLE t (v); ${numbers} INSERT INTO t SELECT zeroblob(30000) FROM k`);
+    const cursors: { readonly rowsRead: number }[] = [];
+    const exec = (text: string, ...values: unknown[]) => cursors[cursors.push(sql.exec(text, ...values)) - 1];
+    const shape = readShape(sql, "t");
+    const { rows, hasMore } = readFirstRows({ exec } as unknown as Sql, shape, null, null, toRead(shape, shape.key));
+    expect([rows.length, hasMore]).toEqual([6, true]);
+    expect(cursors.reduce((sum, { rowsRead }) => sum + rowsRead, 0)).toBeLessThan(60);
   });
 });

@@ -29,9 +29,13 @@ export function readFirstRows(
   const { name, columns } = table;
   const { condition, values } = rangeOf(table, after, upTo);
   const source = `FROM ${quoted(name)} ${condition} ORDER BY ${orderOf(table)} LIMIT ?`;
-  const sizes = readSizes(sql, `SELECT ${sizeOfRow(columns)} ${source}`, [...values, sliceRows + 1]);
-  const { count, bytes } = fittingRows(sizes.slice(0, sliceRows), sliceBytes);
-  return { rows: readExact(sql, wanted, source, [...values, count]), bytes, hasMore: count < sizes.length };
+  // Few large rows fill a slice, so the measured range grows in steps.
+  for (let most = 20; ; most = Math.min(16 * most, sliceRows)) {
+    const sizes = readSizes(sql, `SELECT ${sizeOfRow(columns)} ${source}`, [...values, most + 1]);
+    const { count, bytes } = fittingRows(sizes.slice(0, sliceRows), sliceBytes);
+    if (count > most) continue;
+    return { rows: readExact(sql, wanted, source, [...values, count]), bytes, hasMore: count < sizes.length };
+  }
 }
 
 /** The result column for `readSizes`: about how many bytes these columns take on a page. */
