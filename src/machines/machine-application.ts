@@ -80,15 +80,17 @@ export class MachineApplication implements Application {
       (head) => this.refusedWrite(head),
       () => this.refusedMessage(),
     ));
+    const { sql: machineSql } = snapshots.machineSql;
+    const start = (): HostedMachine =>
+      snapshots.createMachine((own, world) => guard.create(own, this.create, world), guard.over(machineSql));
     const createMachine = (): HostedMachine => {
-      const { sql: machineSql } = snapshots.machineSql;
       // Within the start, this would count as a migration.
       this.host.ctx.storage.transactionSync(() => rewriteStoredTriggers(machineSql));
-      return snapshots.createMachine((own, world) => guard.create(own, this.create, world), guard.over(machineSql));
+      return start();
     };
     const renew = (): HostedMachine => {
       snapshots.undone();
-      return createMachine();
+      return start();
     };
     return {
       snapshots,

@@ -47,6 +47,9 @@ test.concurrent.for(cases)(
     const statements = Object.entries((await worker.count(use)).statements);
 
     expect(statements.filter(isScan)).toEqual([]);
+    // A node reads its schema when it starts, but not for a call.
+    const ofSchema = statements.filter(([text, { runs }]) => text.includes("sqlite_schema") && runs >= 8 + 48);
+    expect(ofSchema).toEqual([]);
     const emptied = statements.map(([text, { written }]) => written > 0 && /DELETE FROM (\w+)/.exec(text)?.[1]);
     expect(emptied).toEqual(expect.arrayContaining([...deletesFrom]));
   },
