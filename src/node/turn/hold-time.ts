@@ -23,6 +23,8 @@ export class HoldTime {
   private sinceMs = 0;
   private forMs = shortMs;
   private lastCommandMs = Number.NEGATIVE_INFINITY;
+  /** Since when commands have come without a pause of `unreadMs`. */
+  private steadySinceMs = 0;
   private lastReadMs: number;
   private unreadAfterMs = unreadMs;
 
@@ -36,8 +38,10 @@ export class HoldTime {
     this.lastReadMs = nowMs;
   }
 
+  /** A brief burst of writes is often followed by a read, so only steady ones count. */
   isUnread(nowMs: number): boolean {
-    return nowMs - this.lastReadMs >= this.unreadAfterMs;
+    const isSteady = nowMs - this.lastCommandMs < unreadMs && nowMs - this.steadySinceMs >= unreadMs;
+    return isSteady && nowMs - this.lastReadMs >= this.unreadAfterMs;
   }
 
   /** Counts the time from `sinceMs`, or from that of an earlier command that still waits. */
@@ -54,6 +58,7 @@ export class HoldTime {
   extend(nowMs: number, busyMs = shortMs, longMs?: number): number {
     const isBusy = nowMs - this.lastCommandMs < busyMs / 2;
     const unreadForMs = this.isUnread(nowMs) ? longMs : undefined;
+    if (nowMs - this.lastCommandMs >= unreadMs) this.steadySinceMs = nowMs;
     this.lastCommandMs = nowMs;
     this.needsTimer = unreadForMs === undefined;
     this.forMs = unreadForMs ?? (isBusy ? busyMs : Math.min(busyMs, shortMs));
