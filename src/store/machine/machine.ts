@@ -559,14 +559,14 @@ export class KeyValueMachine implements HostedMachine {
   }
 
   /**
-   * Each timer command ends the prediction of puts. So leases that are due within half the grace after one share the
-   * next. Those that it had to leave follow at once.
+   * Each timer command ends the prediction of puts. So leases that are due within three quarters of the grace after one
+   * share the next. Those that it had to leave follow at once.
    */
   private get leaseTimerMs(): number | null {
     const { nextExpiryMs } = this.parts.leases;
     if (nextExpiryMs === null) return null;
     const dueMs = nextExpiryMs + this.graceMs;
-    return dueMs <= this.lastTimerMs ? dueMs : Math.max(dueMs, this.lastTimerMs + Math.floor(this.graceMs / 2));
+    return dueMs <= this.lastTimerMs ? dueMs : Math.max(dueMs, this.lastTimerMs + Math.floor(0.75 * this.graceMs));
   }
 
   private applyOne(

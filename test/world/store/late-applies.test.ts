@@ -46,7 +46,7 @@ test.each(seeds({ share: 3, all: 30 }))(
 );
 
 test.each(seeds({ share: 2, all: 20 }))(
-  "a TTL never ends early, and at most a second and a half late, whenever its put is applied (seed %i)",
+  "a TTL never ends early, and at most 1,750 ms late, whenever its put is applied (seed %i)",
   (seed) =>
     onStage({ seed }, async (stage) => {
       const deletedAtMs = new Map<string, number>();
@@ -68,7 +68,7 @@ test.each(seeds({ share: 2, all: 20 }))(
       const lateMs = dueAtMs.map((atMs, at) => deletedAtMs.get(`t/${at}`)! - atMs);
       expect(Math.min(...lateMs)).toBeGreaterThan(0);
       // The event crosses the Atlantic.
-      expect(Math.max(...lateMs)).toBeLessThan(1500 + 200);
+      expect(Math.max(...lateMs)).toBeLessThan(1750 + 200);
     }),
 );
 
