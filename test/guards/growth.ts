@@ -47,7 +47,7 @@ export const guards: Readonly<Record<string, Guard>> = {
   ],
   "timers need their cause": ["../machine/machine", "&& !this.knowsAllSizes()", "&& false", upgrades, "no timer"],
   "usages wait for the format": [usage, "!this.index.tables.isApart || !(", "!(", conversion, "write nothing"],
-  "usages before a compaction": [stored, " || meta.forgottenPosition > position", "", conversion, "counts no key"],
+  "usages before a compaction": [stored, " || meta.forgottenPosition >= position", "", conversion, "counts no key"],
   "usages after a large deletion": [usage, "this.isOutdated ||= ", "", conversion, "counts no key"],
   "ids after a raise": ["../machine/schema", "if (withLeases) ", "", ids, "share no lease id"],
   "prediction of the first id": [

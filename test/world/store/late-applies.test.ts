@@ -72,10 +72,12 @@ test.each(seeds({ share: 2, all: 20 }))(
     }),
 );
 
-test("a put beside 100 expiries a second takes at most 75 ms", () =>
+test("100 expiries a second make the median put at most a fifth slower", () =>
   onStage({ at: ["eu"], isolates: 1 }, async (stage) => {
     const timesMs = await every(stage, atRandom(stage, 100), 450, (at) =>
       stage.timed(() => stage.worker(0).request((raft) => raft.put(`k${at}`, "v", { ttlMs: 1000 }))),
     );
-    expect(quantile(timesMs.slice(220), 0.5)).toBeLessThanOrEqual(75);
+    // The first key ends after two seconds.
+    const [before, beside] = [quantile(timesMs.slice(0, 170), 0.5), quantile(timesMs.slice(220), 0.5)];
+    expect(beside / before).toBeLessThanOrEqual(1.2);
   }));
