@@ -8,7 +8,7 @@ import type { World } from "../world.ts";
 
 function writesOf(stage: World, start: string): number {
   stage.bill();
-  const statements = stage.meters().flatMap(({ count }) => [...count.byStatement]);
+  const statements = stage.meters().flatMap((meter) => [...meter["count"].byStatement]);
   return statements.reduce((sum, [text, { written }]) => sum + (text.startsWith(start) ? written : 0), 0);
 }
 

@@ -70,10 +70,11 @@ test.each(seeds({ share: 4, all: 60 }))(
         if (command.body.kind !== "compact") log.answered(apply(command));
         if (step % 20 === 0) apply({ body: { kind: "timer" }, idempotency: null });
         const { revision } = status(one);
-        if (step % 15 === 0)
-          apply({ body: { kind: "compact", revision: Math.max(0, revision - 60) }, idempotency: null });
+        const compact = { kind: "compact", revision: Math.max(0, revision - 60) } as const;
+        if (step % 15 === 0) apply({ body: compact, idempotency: null });
+        if (step % 5 > 0) continue;
         const past = range("", "\0", { revision: Math.max(1, revision - random.below(70)) });
-        if (step % 5 === 0) expect(one.query(past)).toEqual(deleting.query(past));
+        expect(one.query(past)).toEqual(deleting.query(past));
       }
     });
     expect([...byStatement.keys()].some((text) => text.startsWith("UPDATE kv_revisions SET position"))).toBe(true);
