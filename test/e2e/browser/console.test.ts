@@ -504,7 +504,7 @@ describe.skipIf(browserPath === undefined)("the console", () => {
     await expect.poll(async () => (await cellsOf("default"))[0], patience).toBe("healthy");
     for (const view of ["groups", "overview", "cluster", "live"]) {
       await page.evaluate(`location.hash = "#/${view}?group=broken"`);
-      if (view === "cluster") await page.getByRole("row", { name: /^n2.*down/ }).waitFor();
+      if (view === "cluster") await page.getByRole("row", { name: /^Node n2.*down/ }).waitFor();
       else if (view !== "groups") await page.getByRole("img", { name: /n2 down, n3 down/ }).waitFor();
       const box = await page.locator("p", { hasText: "so there is no majority" }).boundingBox();
       expect((box?.y ?? Infinity) + (box?.height ?? 0)).toBeLessThan(844);
