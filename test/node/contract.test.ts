@@ -11,7 +11,7 @@ test("a state machine needs `apply` and `query`, and all else is optional", () =
 
 test("only the hooks of the package's own state machines are hidden from users", () => {
   type OfEnvelopes = "isLater" | "readsEnvelopes" | "seedOf" | "together" | "keptResult" | "sweeps";
-  type OfStore = "minRules" | "isUnwatched" | "timerNeedsCause";
+  type OfStore = "minRules" | "isUnwatched" | "timerNeedsCause" | "unreadHoldMs";
   type OfClasses =
     | "mayDiffer"
     | "readMethods"

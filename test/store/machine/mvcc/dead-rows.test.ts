@@ -71,7 +71,7 @@ test.each(seeds({ share: 4, all: 60 }))(
         if (step % 20 === 0) apply({ body: { kind: "timer" }, idempotency: null });
         const { revision } = status(one);
         const compact = { kind: "compact", revision: Math.max(0, revision - 60) } as const;
-        if (step % 15 === 0) apply({ body: compact, idempotency: null });
+        if (step % 4 === 0) apply({ body: compact, idempotency: null });
         if (step % 5 > 0) continue;
         const past = range("", "\0", { revision: Math.max(1, revision - random.below(70)) });
         expect(one.query(past)).toEqual(deleting.query(past));
