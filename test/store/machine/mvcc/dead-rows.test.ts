@@ -65,9 +65,11 @@ test.each(seeds({ share: 4, all: 60 }))(
     };
     const status = (store: TestStore) => store.query({ kind: "status" }) as { revision: number };
     const { byStatement } = countRows(one.sql, () => {
-      for (let step = 1; step <= 500; step += 1) {
+      for (let step = 1; step <= 300; step += 1) {
         const command = log.next();
         if (command.body.kind !== "compact") log.answered(apply(command));
+        // Many drawn commands write nothing.
+        apply({ body: txn([put(`k${step % 3}`, "v")]), idempotency: null });
         if (step % 20 === 0) apply({ body: { kind: "timer" }, idempotency: null });
         const { revision } = status(one);
         const compact = { kind: "compact", revision: Math.max(0, revision - 60) } as const;
