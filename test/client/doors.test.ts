@@ -98,7 +98,7 @@ const harmless: readonly (readonly [names: string, values: readonly unknown[]])[
   ["method query headers body", [undefined, null, ""]],
   // A flag without a value is false.
   ["ifAbsent ifPresent previous keepLease reverse keysOnly values sliding initial", [undefined, null, ""]],
-  ["disconnect status deleted recreate partitioned fresh force former if_absent if_behind dry_run", [undefined]],
+  ["disconnect status deleted recreate partitioned fresh names force former if_absent if_behind dry_run", [undefined]],
   [
     "exact allow_empty accept_loss revive_tokens compare onward failing failing_work closed create details all pending",
     [undefined],

@@ -59,8 +59,9 @@ export function assessRuntime({ probes }: NodeSurvey): Outcome {
       probes.some(({ runtime }) => runtime[name] === holds) ? [cost] : [],
     );
   const [changed, confirmed] = [found(false), found(true)];
-  if (changed.length > 0)
+  if (changed.length > 0) {
     return warned(`${changed.join(" ")} That costs speed or money, but no write.`, platformChanged);
+  }
   if (confirmed.length === 0) return notProbed;
   return passed(
     `${confirmed.length} of ${Object.keys(runtimeChanges).length} undocumented behaviours could be probed, and hold.`,
