@@ -14,7 +14,7 @@ import type { Api } from "../transport/api.ts";
 import { checkArguments, checkCounts, checked } from "../base/arguments.ts";
 import { textOf } from "../base/bytes.ts";
 import { checkNamed, prefixOf } from "./coordination.ts";
-import { isTransient, RaftError, messageOf } from "../base/errors.ts";
+import { isTransient, isUnserved, RaftError, messageOf } from "../base/errors.ts";
 import { jsonText } from "../base/json.ts";
 import { defaultTtlMs, type Keeper, type KeptPlace } from "./kept-lease.ts";
 import { pause } from "../base/limit.ts";
@@ -52,7 +52,11 @@ export async function once<Result>(api: Api, name: string, given: OnceOptions, w
   if (isNested(api, wanted)) await untilUnnested(api, wanted, signal);
   const series = seriesOf(api.server);
   if ((newNames.get(series) ?? 0) >= minNewNames) {
-    const outcome = await run(api, name, options, work, true);
+    const outcome = await run(api, name, options, work, true).catch((error: unknown) => {
+      // A store that takes no writes may still serve the read of the next call.
+      if (error instanceof RaftError && isUnserved(error)) newNames.delete(series);
+      throw error;
+    });
     if (outcome !== "") return resultIn(outcome) as Result;
     newNames.delete(series);
   }
@@ -117,9 +121,14 @@ async function run(
     await contend(api, { kind: "once", name, endMs: 0 }, { ...options, ttlMs: leaseTtlMs }, { held, refused() {} });
   } catch (error) {
     // A stored result proves that no other caller has taken over, whatever the clock says about the lease.
-    if (stored === "" && !mayRead) throw error;
+    if (stored === "" && !(mayRead && isRefusal(error))) throw error;
   }
   return stored;
+}
+
+/** After any other failure the call's time is used up, and a read could take its own claim for another caller's. */
+function isRefusal(error: unknown): boolean {
+  return error instanceof RaftError && !error.ambiguous && !isUnserved(error);
 }
 
 /**

@@ -1,7 +1,7 @@
 /** Places whose requests are cut or refused, and the results of `once`. */
 
 import { expect, test, vi } from "vitest";
-import { connect, type Fetch, type RaftClient } from "../../../src/client/index.ts";
+import { connect, type Fetch, type RaftClient, type RaftError } from "../../../src/client/index.ts";
 import { exchange } from "../../system/exchange.ts";
 import { inProject, type World } from "../world.ts";
 
@@ -146,6 +146,35 @@ test.each([false, true])("after new names, once claims without a read, and still
     for (const job of [3, 4]) expect(await raft.once(`job ${job}`, () => -1)).toBe(job);
     expect(state.reads).toBe(10);
     expect((await project.ask("weur", "GET", "leases")).json).toMatchObject({ leases: [] });
+  }),
+);
+
+test.each(["outage", "lost responses"])("once fails alike with and without its read, in one timeout (%s)", (fault) =>
+  inProject({}, async (project) => {
+    let isLost = false;
+    const raft = clientOf(project, async (send, url, init) => {
+      if (!isLost || url.includes("/txn")) return await send(url, init);
+      if (url.includes("/place")) await send(url, init);
+      throw new TypeError("fetch failed");
+    });
+    const failureOf = async (name: string) => {
+      isLost = fault === "lost responses";
+      for (const object of project.objects.values()) object.isDown = !isLost;
+      const sinceMs = project.nowMs;
+      const code = await raft.once(name, { waitMs: 0 }, () => "").catch((error: unknown) => (error as RaftError).code);
+      const isInTime = project.nowMs - sinceMs < 11_000;
+      isLost = false;
+      project.heal();
+      await project.sleep(30_000);
+      return { code, isInTime };
+    };
+    await raft.put("ready", "");
+    const withRead = await failureOf("first");
+    for (let job = 0; job < 10; job += 1) await raft.once(`job ${job}`, () => job);
+    expect(await failureOf("second")).toEqual({ ...withRead, isInTime: true });
+    // The next call begins with its read again.
+    isLost = true;
+    expect(await raft.once("job 3", () => -1)).toBe(3);
   }),
 );
 
