@@ -142,6 +142,27 @@ describe.skipIf(isBrowserMissing)("states and values", () => {
     expect(await adminOf("roll").listUnfinishedRestores()).toEqual({ restores: [] });
   });
 
+  test("a stopped restore does not claim the writes of other clients", async () => {
+    await backUp("busy");
+    await fill("busy", many("a", 12, "bad"));
+    const page = await openRestore("busy");
+    await page.getByLabel("Into the group").fill("busy");
+    await page.getByLabel("The last state").check();
+    await click(page, "Restore");
+    await shows(page, "busy has keys already");
+    await call("/hold?on");
+    await click(page, "Restore");
+    await shows(page, "Wrote 12 keys.");
+    await fill("busy", many("other", 5, "1"));
+    await click(page, "Cancel");
+    const all = "17 keys were written since it began, by it or by other clients.";
+    await expect
+      .poll(() => page.getByRole("dialog").getByRole("status").textContent(), patience)
+      .toContain(`Stopped. It has written at least 12 keys to busy. ${all}`);
+    await page.reload();
+    await shows(page, all);
+  });
+
   test("a half-filled new group names its source, and any browser can finish it", async () => {
     const { saved } = await backUp("half");
     const page = await openRestore("half");

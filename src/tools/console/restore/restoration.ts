@@ -27,6 +27,12 @@ export function targetsOf(session: Session): Remembered<{ readonly id: string }>
   return new Remembered(session, "restores");
 }
 
+/** The group's count of an unfinished restore can't tell who has written a key. */
+export function describeWritten(written: number): string {
+  const keys = `${plural(written, "key")} ${written === 1 ? "was" : "were"}`;
+  return `${keys} written since it began, by it or by other clients.`;
+}
+
 /** `run` throws each warning once. The next call accepts it, or continues an interrupted restore. */
 export class Restoration {
   private readonly session: Session;
@@ -175,7 +181,8 @@ export class Restoration {
     const { into } = this.request;
     const written = await this.readWritten(isInterrupted);
     if (written === null) return this.describeLeast();
-    if (written !== undefined) return `It has written ${plural(written, "key")} to ${into}${this.deletions}.`;
+    if (written === this.counts.written) return `It has written ${plural(written, "key")} to ${into}${this.deletions}.`;
+    if (written !== undefined) return `${this.describeLeast()} ${describeWritten(written)}`;
     if (this.counts.written + this.counts.deleted === 0) {
       const now = await readTarget(this.session, into, this.prefix);
       if (now === null || now === "deleted" || now.revision === this.before?.revision) return "No key has changed.";

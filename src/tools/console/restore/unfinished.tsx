@@ -2,13 +2,12 @@
 
 import type { VNode } from "preact";
 import { useRef, useState } from "preact/hooks";
-import { plural } from "../../../support/format.ts";
 import { shownName } from "../data/names.ts";
 import { Button, Dialog } from "../parts.tsx";
 import { go, linkTo } from "../route.ts";
 import { Session } from "../session.ts";
 import type { Work } from "../work.ts";
-import { Restoration, targetsOf } from "./restoration.ts";
+import { describeWritten, Restoration, targetsOf } from "./restoration.ts";
 import { describeState, knownAs, momentOf, type State } from "./states.ts";
 import { readUnfinished, type Unfinished } from "./target.ts";
 
@@ -44,7 +43,7 @@ export function UnfinishedNotice({ session, restore: given, known, changed }: Op
     <div class="notice unfinished">
       <p>
         <b>A restore into {into} has not finished.</b> <Description restore={restore} />{" "}
-        {written !== null && `${plural(written, "key")} ${written === 1 ? "was" : "were"} written since it began.`}{" "}
+        {written !== null && describeWritten(written)}{" "}
         {from === null && "Its source is unknown. To finish it, restore that state again from the source's backups."}
       </p>
       <div class="actions">
