@@ -163,6 +163,26 @@ describe.skipIf(isBrowserMissing)("states and values", () => {
     await shows(page, all);
   });
 
+  test("a restore offers the states after the last backup, unless the group was deleted", async () => {
+    await fill("late", { a: "old" });
+    await adminOf("late").createBackup();
+    const revision = await fill("late", { a: "good" });
+    await fill("late", { a: "bad" });
+    const hintOf = async (page: Page): Promise<string | null> => {
+      await page.getByLabel("Another time or revision").check();
+      return await page.getByText(/^Enter a revision from/).textContent();
+    };
+    const page = await openRestore("late");
+    expect(await hintOf(page)).toContain("You can also enter a later state");
+    await page.getByLabel("As of").fill(String(revision));
+    await click(page, "Restore");
+    await page.waitForURL(/data\?group=late-restored/);
+    expect(await valuesOf("late-restored")).toEqual({ a: "good" });
+    expect((await adminOf("default").listGroups()).groups.map(({ group }) => group)).toContain("late-restored");
+    await adminOf("late").deleteGroup("late");
+    expect(await hintOf(await openRestore("late"))).not.toContain("later");
+  });
+
   test("a half-filled new group names its source, and any browser can finish it", async () => {
     const { saved } = await backUp("half");
     const page = await openRestore("half");

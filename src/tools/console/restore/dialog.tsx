@@ -63,6 +63,12 @@ function introductionOf(group: string, suggestion: string | undefined, former: b
     : `If ${group} has keys, you see what the restore would change before it begins.`;
 }
 
+/** The server backs up the latest changes first, which a deleted group no longer has. */
+function hintOf(backup: Backup, former: boolean): string {
+  const later = former ? "" : " You can also enter a later state that the group's history still has.";
+  return `Enter ${describeSpan(backup)}.${later}`;
+}
+
 export function RestoreDialog(options: Options): VNode {
   const { session, backup, former, close } = options;
   const suggestion = useLoaded(() => suggestTarget(session), session.group);
@@ -119,7 +125,7 @@ export function RestoreDialog(options: Options): VNode {
         options={[...states.map(([, text], at) => [String(at), text] as const), ["typed", "Another time or revision"]]}
       />
       {chosen === "typed" && (
-        <Field label="As of" value={typed} onInput={setTyped} required hint={`Enter ${describeSpan(backup)}.`} />
+        <Field label="As of" value={typed} onInput={setTyped} required hint={hintOf(backup, former)} />
       )}
       <Field label="Only keys that begin with" value={only} onInput={setOnly} hint="Empty for all keys." />
       <label class="check">
