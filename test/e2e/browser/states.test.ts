@@ -137,7 +137,7 @@ describe.skipIf(isBrowserMissing)("states and values", () => {
     await click(page, "Finish");
     await shows(page, "Press Finish again");
     await click(page, "Finish");
-    await page.waitForURL(/data\?group=roll/);
+    await focused(page).toMatch(new RegExp(`^Restored from the state of .*revision ${revision}\\)\\. Done`));
     expect(await valuesOf("roll")).toEqual(saved);
     expect(await adminOf("roll").listUnfinishedRestores()).toEqual({ restores: [] });
   });
@@ -178,7 +178,6 @@ describe.skipIf(isBrowserMissing)("states and values", () => {
     await click(page, "Restore");
     await page.waitForURL(/data\?group=late-restored/);
     expect(await valuesOf("late-restored")).toEqual({ a: "good" });
-    expect((await adminOf("default").listGroups()).groups.map(({ group }) => group)).toContain("late-restored");
     await adminOf("late").deleteGroup("late");
     expect(await hintOf(await openRestore("late"))).not.toContain("later");
   });
@@ -215,6 +214,9 @@ describe.skipIf(isBrowserMissing)("states and values", () => {
     await click(page, "Restore");
     await page.getByRole("link", { name: /saved/ }).waitFor();
     expect(await valuesOf(group)).toEqual({ a: "saved" });
+    await focused(page).toMatch(/^Restored from the state of/);
+    await page.evaluate('location.hash = "#/data"');
+    await page.getByText("Restored from the state of").waitFor({ state: "detached" });
   });
 
   test("a restore takes the revision as it prints it, gives it one time, and forgets a finished attempt", async () => {

@@ -9,6 +9,7 @@
 import type { VNode } from "preact";
 import { useLayoutEffect, useMemo, useState } from "preact/hooks";
 import { Button } from "../parts.tsx";
+import { takeRestored } from "../restore/arrival.ts";
 import { describeRights, mayWrite, readablePrefixes } from "../rights.ts";
 import { go, linkTo, type Route } from "../route.ts";
 import type { Session } from "../session.ts";
@@ -37,7 +38,10 @@ export function Explorer({ session: own, route }: { readonly session: Session; r
   const [changes, setChanges] = useState(0);
   const changed = (): void => setChanges((before) => before + 1);
   const [deleted, setDeleted] = useState<(PastFolder & { readonly group: string }) | null>(null);
-  const [outcome, setOutcome] = useState<{ readonly prefix: string; readonly text: string } | null>(null);
+  const [outcome, setOutcome] = useState<{ readonly prefix: string; readonly text: string } | null>(() => {
+    const text = takeRestored(own.group);
+    return text === undefined ? null : { prefix, text };
+  });
   const returned = (text: string): void => {
     setDeleted(null);
     setOutcome({ prefix, text });

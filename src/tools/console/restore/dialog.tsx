@@ -6,9 +6,9 @@ import { hasCode } from "../../../client/base/errors.ts";
 import type { Backup } from "../../../client/index.ts";
 import { useLoaded } from "../loading.ts";
 import { Choice, Dialog, Field } from "../parts.tsx";
-import { go, linkTo } from "../route.ts";
 import type { Session } from "../session.ts";
 import type { Work } from "../work.ts";
+import { showRestored } from "./arrival.ts";
 import { Restoration } from "./restoration.ts";
 import { describeSpan, describeState, lastStateOf, momentOf, noSuchState, type State, typedMoment } from "./states.ts";
 import { suggestTarget, type Unfinished } from "./target.ts";
@@ -80,7 +80,7 @@ export function RestoreDialog(options: Options): VNode {
   const [only, setOnly] = useState("");
   const [isExact, setExact] = useState(false);
   const current = useRef<{ readonly fields: string; readonly restoration: Restoration }>(undefined);
-  const restoredInto = useRef<string>(undefined);
+  const result = useRef<{ readonly into: string; readonly state: State }>(undefined);
   const perform = async (work: Work): Promise<void> => {
     const into = typedInto ?? suggestion.value ?? (await suggestTarget(session));
     if (into === "") throw new Error("Enter the name of a group.");
@@ -102,7 +102,7 @@ export function RestoreDialog(options: Options): VNode {
     });
     lastRestore = { group: session.group, id: backup.id, state: restored };
     firstAttempt = undefined;
-    restoredInto.current = into;
+    result.current = { into, state: restored };
   };
   const into = typedInto ?? suggestion.value ?? "";
   return (
@@ -113,7 +113,7 @@ export function RestoreDialog(options: Options): VNode {
       toFinish="To finish, press Restore again, or later choose Finish in Backups."
       close={() => {
         close();
-        if (restoredInto.current !== undefined) go(linkTo("data", { group: restoredInto.current }));
+        if (result.current !== undefined) showRestored(result.current.into, describeState(result.current.state));
       }}
     >
       <p>{introductionOf(session.group, suggestion.value, former)}</p>

@@ -4,9 +4,9 @@ import type { VNode } from "preact";
 import { useRef, useState } from "preact/hooks";
 import { shownName } from "../data/names.ts";
 import { Button, Dialog } from "../parts.tsx";
-import { go, linkTo } from "../route.ts";
 import { Session } from "../session.ts";
 import type { Work } from "../work.ts";
+import { showRestored } from "./arrival.ts";
 import { describeWritten, Restoration, targetsOf } from "./restoration.ts";
 import { describeState, knownAs, momentOf, type State } from "./states.ts";
 import { readUnfinished, type Unfinished } from "./target.ts";
@@ -115,7 +115,7 @@ function FinishDialog({ session, restore, from, close }: FinishOptions): VNode {
       toFinish="Press Finish to continue, now or later."
       close={() => {
         close();
-        if (isRestored.current) go(linkTo("data", { group: into }));
+        if (isRestored.current) showRestored(into, describeState(restore));
       }}
     >
       <p>
