@@ -1,7 +1,7 @@
 /** How long single requests take for callers in Europe, the US and Asia, while n1 leads. */
 
 import { distancesFrom, type MapName, maps, type Place, placesOf, roundTripMs } from "../map.ts";
-import { bearer, begin, type Figure, repeat, restMs, served, tokenIn, warm } from "./scenes.ts";
+import { bearer, begin, type Figure, homeOfLeader, repeat, restMs, served, tokenIn, warm } from "./scenes.ts";
 import { type Answer, cartClass, User, wrappedCartClass } from "../user.ts";
 import { inWorld, type World } from "../world.ts";
 
@@ -55,6 +55,14 @@ async function writeAfter(world: World, place: Place, pauseMs: number): Promise<
   return await user.put();
 }
 
+/** An object that gets one call goes idle within a second, so the measured call follows two. */
+async function callActiveObject(world: World, place: Place, isNew = false): Promise<Answer> {
+  const user = await warm(world, isNew ? homeOfLeader(world) : place);
+  served(await user.add(1));
+  await world.sleep(200);
+  return await (isNew ? new User(world, place) : user).add(2);
+}
+
 async function holder(world: World, place: Place): Promise<{ readonly user: User; readonly token: string }> {
   const user = await warm(world, place);
   const token = tokenIn(await user.ask("POST", "locks/l?ttl=60s"));
@@ -73,8 +81,8 @@ async function handOver(world: World, place: Place): Promise<Answer> {
 
 const stale = "?consistency=stale";
 const [warmWrite, oneMoreCommit] = [{ targets: [48, 134, 218] }, { targets: [63, 149, 233] }];
-const replicated = { ...oneMoreCommit, nodeClass: cartClass };
-const wrapped = { ...oneMoreCommit, nodeClass: wrappedCartClass };
+const replicated = { ...warmWrite, nodeClass: cartClass };
+const wrapped = { ...warmWrite, nodeClass: wrappedCartClass };
 
 export const latencies: readonly Figure[] = [
   calculated("limit: a write to a majority", (place, map, commitMs) => (distancesFrom(place, map)[1] ?? 0) + commitMs),
@@ -120,9 +128,11 @@ export const latencies: readonly Figure[] = [
     oneMoreCommit,
   ),
   latency("lock: hand-over", handOver, oneMoreCommit),
-  latency("replicated call, warm isolate", async (world, place) => (await warm(world, place)).add(2), replicated),
-  latency("replicated call, new isolate", (world, place) => new User(world, place).add(2), { nodeClass: cartClass }),
-  latency("replicated call, wrapped class", async (world, place) => (await warm(world, place)).add(2), wrapped),
+  latency("replicated call, warm isolate", callActiveObject, replicated),
+  latency("replicated call, new isolate", (world, place) => callActiveObject(world, place, true), {
+    nodeClass: cartClass,
+  }),
+  latency("replicated call, wrapped class", callActiveObject, wrapped),
   latency("replicated call, object out of memory", async (world, place) => (await afterRest(world, place)).add(2), {
     nodeClass: cartClass,
   }),
