@@ -220,7 +220,8 @@ test("a node whose data differs is rebuilt although its disk has no room for two
   const object = system.deployment.object(odd);
   object.sql.exec("UPDATE kv_revisions SET value = CAST('wrong' AS BLOB) WHERE key = CAST('a' AS BLOB)");
   object.crash();
-  for (let count = 0; count < 20; count += 1) {
+  // Among so few writes, the nodes compare their data every five seconds.
+  for (let count = 0; count < 35; count += 1) {
     await ask("PUT", "kv/tick", { body: "1" });
     await system.pass(200);
   }
