@@ -3,6 +3,7 @@
 import type { Capacity } from "../../src/node/capacity/capacity-keeper.ts";
 
 export const unlimitedCapacity: Capacity = {
+  hasAmpleSpace: () => true,
   begin: () => {},
   check: () => 0,
   proposed: () => {},
