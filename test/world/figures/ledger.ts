@@ -130,6 +130,7 @@ function loneCall(name: string, earlierCalls: number): Figure {
 
 const value = "v".repeat(100);
 const put: Call = (raft, at) => raft.put(`k${at % 20}`, value);
+const keyedPut: Call = (raft, at) => raft.put(`k${at % 20}`, value, { idempotencyKey: crypto.randomUUID() });
 const readAndPut: Call = (raft, at) => raft.get(`k${at % 20}`).then(() => put(raft, at));
 const session: Call = (raft, at) => raft.put(`s${at % 20}`, value, { ttlMs: day });
 const limit: Call = (raft, at) => raft.limit(`user${at}`, { max: 5, windowMs: 10_000 });
@@ -152,6 +153,7 @@ const short = { ageing: 300, count: 200 };
 export const figures: readonly Figure[] = [
   ofStore("put", put, "100 a second", { isolates: 3, next: 5.6 }),
   ofStore("put from 30 isolates", put, "100 a second", { isolates: 30 }),
+  ofStore("put with a random idempotency key", keyedPut, "100 a second", { isolates: 3 }),
   ofStore("put", put, "10 a second", { isolates: 3, next: 10.5 }),
   ofStore("put after a read", readAndPut, "10 a second", { isolates: 3, next: 14.5 }),
   ofStore("put", put, "1 a second", { next: 17.5 }),
