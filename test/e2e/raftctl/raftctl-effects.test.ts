@@ -137,7 +137,7 @@ describe("a restore from the bucket", () => {
     const { headers } = await asked.promise;
     child.kill("SIGINT");
     const { code, errors } = await result;
-    expect([code, headers.accept]).toEqual([130, "text/event-stream"]);
+    expect([code, headers.accept]).toEqual([130, "text/event-stream;progress=true"]);
     expect(errors).toContain(`--continue ${String(headers["idempotency-key"])}`);
   });
 });
