@@ -1,5 +1,6 @@
 /** A store over any database, driven as a node would, including restarts. */
 
+import { expiryRules } from "../../../src/store/model/rules.ts";
 import { decodeAnswer, encodeQuery } from "../../../src/store/model/query-codec.ts";
 import { encodeCommand } from "../../../src/store/model/command-codec.ts";
 import type { Command, CommandBody, CommandResult, Idempotency } from "../../../src/store/model/model.ts";
@@ -27,8 +28,8 @@ export interface Database {
 export class StoreOver {
   readonly database: Database;
   machine: KeyValueMachine;
-  /** The rules of the next commands. Undefined for the present ones. */
-  rules: number | undefined = undefined;
+  /** The rules of the next commands. By default the newest that this release writes, and undefined for the newest of all. */
+  rules: number | undefined = expiryRules;
   /** Takes long results, which `apply` then leaves out. */
   finishLater: FinishLater | undefined = undefined;
   private readonly options: StoreOptions;

@@ -4,6 +4,7 @@ import * as fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import type { CommandResult } from "../../../../src/store/model/model.ts";
 import type { Query } from "../../../../src/store/model/query-model.ts";
+import { newestRules, writtenRules } from "../../../../src/store/model/rules.ts";
 import { indexLimits, log, type LogStep, query } from "../arbitraries.ts";
 import { type Applied, Expectations } from "../expectations.ts";
 import { TestStore } from "../harness.ts";
@@ -27,8 +28,8 @@ function batchesOf(steps: readonly LogStep[], applied: readonly Applied[], oneBy
   return batches;
 }
 
-/** The rules of the first release, or the present ones. */
-const rules = fc.constantFrom(0, undefined);
+/** The rules of the first release, those that this one writes, or the next ones. */
+const rules = fc.constantFrom(0, writtenRules, newestRules);
 
 const everything = range("", "\0");
 
