@@ -256,7 +256,9 @@ export class LeaderSearch implements Route<Answer> {
     });
     const isFirst = place.dueMs === 0 && state.failure !== "overloaded";
     const mayPass = (): boolean => isFirst && ((queue.passesBundles && this.joinsBundle) || isUrgent(call, target));
-    const turn = queue.ask(place, id, mayPass);
+    // The first answers of a term are late, because the leader has to commit its log first. That is no queue, also if
+    // the same node leads again.
+    const turn = queue.ask(place, `${id} ${loop.view.position?.term}`, mayPass);
     if (turn === "now") return 0;
     if (typeof turn === "number") return turn;
     if (turn === "late" && state.hasFailed && state.failure !== "no_leader") throw loop.exhausted();

@@ -4,7 +4,7 @@ import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
 import { extent, isLong } from "../../support/extent.ts";
-import { figures } from "../figures/failovers.ts";
+import { deploy, figures, fiveVoters } from "../figures/failovers.ts";
 
 test.each(figures.map((figure) => [figure.name, figure] as const))(
   "%s",
@@ -17,6 +17,12 @@ test.each(figures.map((figure) => [figure.name, figure] as const))(
   },
   600_000,
 );
+
+test("distant isolates do not take the late first answers of a restarted leader for a queue", async () => {
+  // With this seed the leader wins its own election. Two isolates then held back their writes for five seconds.
+  const { longestMs } = await fiveVoters({ map: "A", commitMs: 15, keepLeader: true, scale: 1 }, deploy, false, 59);
+  expect(longestMs).toBeLessThan(2300);
+});
 
 test("each figure that the manual publishes for a failover has a bound, and is within it", () => {
   const page = readFileSync(join(import.meta.dirname, "../../../docs/reference/performance.md"), "utf8");

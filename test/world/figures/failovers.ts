@@ -49,7 +49,7 @@ function leaderOf(world: World): string {
 }
 
 /** The nodes restart at once, within a second or within ten. A restart loses the writes that are not confirmed yet. */
-const deploy: Event = ({ objects, random }) => {
+export const deploy: Event = ({ objects, random }) => {
   const withinMs = random.pick([0, 1000, 10_000]);
   return [...objects.values()].map((object) => [withinMs * random.next(), () => object.crash()]);
 };
@@ -188,7 +188,7 @@ function failover(
 }
 
 const threeVoters = playRegions(presets.europe);
-const fiveVoters = playRegions(presets.world);
+export const fiveVoters = playRegions(presets.world);
 const sevenVoters = playRegions({ regions: [...presets.world.regions, "apac-ne", "oc"] });
 const [down, hangs] = [lossOfRegion("dark"), lossOfRegion("hanging")];
 
