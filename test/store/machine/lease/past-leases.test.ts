@@ -4,7 +4,7 @@ import { expect, test } from "vitest";
 import { decodeCommand } from "../../../../src/store/model/command-codec.ts";
 import type { CommandBody } from "../../../../src/store/model/model.ts";
 import type { LeaseTerms } from "../../../../src/store/model/query-model.ts";
-import { exactRules } from "../../../../src/store/model/rules.ts";
+import { exactRules, leanRules, writtenRules } from "../../../../src/store/model/rules.ts";
 import { leaseRunsVersion, liveVersion, schemaVersion } from "../../../../src/store/machine/schema.ts";
 import { TestStore, tinyIndex } from "../harness.ts";
 import { bytes, onward, put, remove, txn } from "../requests.ts";
@@ -26,14 +26,19 @@ const keys = ["a", "b", "c", "d", "e", "own"];
 const removal = txn([{ ...remove("a"), rangeEnd: onward }]);
 const revocation = { kind: "leaseRevoke", id: "7" } as const;
 
-test.each<[string, readonly CommandBody[]]>([
+const changes: [string, readonly CommandBody[]][] = [
   ["puts", [txn(keys.map((key) => put(key, "2")))]],
   ["a large deletion", [removal]],
   ["a revocation", [revocation]],
   ["a revocation during a large deletion", [removal, revocation]],
   ["another lease with the same id", [revocation, { kind: "leaseGrant", id: "7", ttlMs: 1000 }, txn([put("c", "2")])]],
-])("a lease is known after %s, until its rows are compacted", (_, bodies) => {
+];
+
+test.each(
+  [writtenRules, leanRules].flatMap((rules) => changes.map(([name, bodies]) => [rules, name, bodies] as const)),
+)("under rules %i a lease is known after %s, until its rows are compacted", (rules, _, bodies) => {
   const store = new TestStore({ index: tinyIndex });
+  store.rules = rules;
   store.run({ kind: "leaseGrant", id: "7", ttlMs: 60_000 });
   const { revision } = store.run(
     txn(keys.map((key) => put(key, "1", key === "own" ? { ttlMs: 9000 } : { lease: "7" }))),
@@ -52,7 +57,7 @@ test.each<[string, readonly CommandBody[]]>([
   settle(store);
   expect(store.rows("kv_past_leases")).toBe(0);
   expect(store.sql.exec("SELECT schema_version AS version FROM kv_meta").toArray()).toEqual([
-    { version: schemaVersion + liveVersion + leaseRunsVersion },
+    { version: schemaVersion + liveVersion + (rules === leanRules ? leaseRunsVersion : 0) },
   ]);
 });
 
