@@ -9,11 +9,11 @@ import { newProjectVariables } from "./test/support/new-project.ts";
 
 /** Tests of whole deployments, for which all globals of Node.js are replaced. */
 const simulated = [
-  "test/fuzz/fuzz.test.ts",
+  "test/simulation/fuzz/fuzz.test.ts",
   "test/released/**/*.test.ts",
   "test/classes/simulation/**/*.test.ts",
-  "test/system/**/*.test.ts",
-  "test/world/**/*.test.ts",
+  "test/simulation/system/**/*.test.ts",
+  "test/simulation/world/**/*.test.ts",
 ];
 
 /** The folders of unit tests that `npm test` without arguments leaves out. vitest's `--exclude` does not reach a project. */

@@ -1,7 +1,7 @@
 /** Sends the same random calls to a real etcd and to this store, until a response differs. */
 
 import { parseArgs } from "node:util";
-import { provideWorkerdModules } from "../test/fuzz/workerd-modules.ts";
+import { provideWorkerdModules } from "../test/simulation/fuzz/workerd-modules.ts";
 import { hint, isInstalled, startEtcd } from "../test/store/etcd/compare/etcd-server.ts";
 import { useNextFormats } from "./lib/next-formats.ts";
 import { formatTally, skippedExitCode } from "./lib/tally.ts";

@@ -5,7 +5,7 @@
  */
 
 import { readFileSync } from "node:fs";
-import { type RecordedStep, replay } from "../test/conformance/replay.ts";
+import { type RecordedStep, replay } from "../test/simulation/conformance/replay.ts";
 import { skippedExitCode } from "./lib/tally.ts";
 
 const file = process.argv[2];

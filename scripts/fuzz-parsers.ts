@@ -2,8 +2,8 @@
 
 import { existsSync, readFileSync } from "node:fs";
 import { parseArgs } from "node:util";
-import { startCappedCluster } from "../test/fuzz/capped-cluster.ts";
-import { drawInput, type InflatedInput } from "../test/fuzz/inflated-input.ts";
+import { startCappedCluster } from "../test/simulation/fuzz/capped-cluster.ts";
+import { drawInput, type InflatedInput } from "../test/simulation/fuzz/inflated-input.ts";
 
 const usage = `npm run fuzz:parsers -- [--inputs N] [--seed S] [--untimed]
   --inputs   the number of inputs (500)

@@ -1,9 +1,9 @@
 /** `npm run fuzz`: sends invalid input to each interface of the nodes and the Worker until a promise breaks. */
 
 import { parseArgs } from "node:util";
-import type { FuzzTarget } from "../test/fuzz/fuzz-target.ts";
-import type { Failure, Tally } from "../test/fuzz/campaign.ts";
-import { provideWorkerdModules } from "../test/fuzz/workerd-modules.ts";
+import type { FuzzTarget } from "../test/simulation/fuzz/fuzz-target.ts";
+import type { Failure, Tally } from "../test/simulation/fuzz/campaign.ts";
+import { provideWorkerdModules } from "../test/simulation/fuzz/workerd-modules.ts";
 
 const usage = `npm run fuzz -- [--inputs N] [--door NAME] [--seed S] [--minutes M] [--path P]
   --inputs   the total number of inputs (20000)
@@ -33,7 +33,7 @@ else {
   console.log = () => undefined;
   // Imported late, because these modules need classes that Node.js lacks.
   provideWorkerdModules();
-  const { targets } = await import("../test/fuzz/targets.ts");
+  const { targets } = await import("../test/simulation/fuzz/targets.ts");
   const chosen = targets.filter(({ name }) => request.target === undefined || name === request.target);
   if (chosen.length === 0) {
     print(usage);
@@ -99,7 +99,7 @@ async function fuzzTarget(
   { inputs, minutes, seed, path }: Request,
   stop: { readonly isAsked: boolean },
 ) {
-  const { emptyTally, fuzz } = await import("../test/fuzz/campaign.ts");
+  const { emptyTally, fuzz } = await import("../test/simulation/fuzz/campaign.ts");
   const tally = emptyTally();
   const beginMs = realMs();
   const untilMs = beginMs + minutes * 60_000;

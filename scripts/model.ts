@@ -4,8 +4,8 @@ import { copyFileSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSy
 import { tmpdir } from "node:os";
 import { basename, join } from "node:path";
 import { parseArgs } from "node:util";
-import { type ModelMutant, modelMutants, mutate } from "../test/model/model-mutants.ts";
-import { divergenceOf } from "../test/model/replay.ts";
+import { type ModelMutant, modelMutants, mutate } from "../test/simulation/model/model-mutants.ts";
+import { divergenceOf } from "../test/simulation/model/replay.ts";
 import {
   type Machine,
   protocol,
@@ -14,11 +14,11 @@ import {
   resumption,
   sample,
   type Sampled,
-} from "../test/model/sample.ts";
-import { readTrace } from "../test/model/trace.ts";
-import { memberMutants } from "../test/sim/member-mutants.ts";
-import { mutants } from "../test/sim/mutants.ts";
-import { type Finding, findMutant, reportMutants } from "../test/support/mutant-runner.ts";
+} from "../test/simulation/model/sample.ts";
+import { readTrace } from "../test/simulation/model/trace.ts";
+import { memberMutants } from "../test/simulation/core/member-mutants.ts";
+import { mutants } from "../test/simulation/core/mutants.ts";
+import { type Finding, findMutant, reportMutants } from "../test/simulation/mutants/mutant-runner.ts";
 
 const usage = `npm run model -- [--samples N] [--steps N] [--seed N] [--mutants]
   --samples  how many ways to go (200)

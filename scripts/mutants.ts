@@ -1,8 +1,8 @@
 /** `npm run mutants`: puts each deliberate bug into the code under test, and prints how many seeds it takes to find it. */
 
 import { parseArgs } from "node:util";
-import { reportMutants } from "../test/support/mutant-runner.ts";
-import { recordSeed, suites } from "../test/support/mutant-suites.ts";
+import { reportMutants } from "../test/simulation/mutants/mutant-runner.ts";
+import { recordSeed, suites } from "../test/simulation/mutants/mutant-suites.ts";
 
 const usage = `npm run mutants -- [--of NAME] [--only TEXT] [--sample] [--seed N | --known | --record] [--seeds N] [--seconds N]
   --of       whose mutants: ${Object.keys(suites).join(", ")}; default core. The model's have npm run model -- --mutants

@@ -1,7 +1,7 @@
 /** `npm run simulate:replicated`: runs generated replicated objects through faults until one differs from its model. */
 
 import { parseArgs } from "node:util";
-import { provideWorkerdModules } from "../test/fuzz/workerd-modules.ts";
+import { provideWorkerdModules } from "../test/simulation/fuzz/workerd-modules.ts";
 
 const { values } = parseArgs({
   options: {

@@ -1,7 +1,7 @@
 /** `npm run simulate:system`: runs the whole product with requests and faults until a promise to a client is broken. */
 
 import { parseArgs } from "node:util";
-import { provideWorkerdModules } from "../test/fuzz/workerd-modules.ts";
+import { provideWorkerdModules } from "../test/simulation/fuzz/workerd-modules.ts";
 import { useNextFormats } from "./lib/next-formats.ts";
 
 const usage = `npm run simulate:system -- [--seed N] [--seeds N] [--minutes N] [--plot "STEP …"] [--trace]
@@ -33,12 +33,12 @@ const { values } = parseArgs({
 if (values.next) useNextFormats();
 // Not before, because these modules import what only workerd has.
 provideWorkerdModules();
-const { playKnown, search } = await import("../test/system/search.ts");
+const { playKnown, search } = await import("../test/simulation/system/search.ts");
 
 const print = (line: string): void => void process.stdout.write(`${line}\n`);
 if (values.help) print(usage);
 else if (values.mechanisms !== undefined) {
-  const { countBothWays, countedMechanisms } = await import("../test/system/mechanisms.ts");
+  const { countBothWays, countedMechanisms } = await import("../test/simulation/system/mechanisms.ts");
   const only = values.mechanisms;
   for (const mechanism of countedMechanisms.filter(({ name }) => name.includes(only))) {
     const [present, removed] = await countBothWays(mechanism);

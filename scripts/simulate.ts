@@ -1,14 +1,14 @@
 /** `npm run simulate`: runs seeds in the simulator until one breaks a rule, and prints a summary. */
 
 import { parseArgs } from "node:util";
-import { allMutants } from "../test/sim/all-mutants.ts";
-import { runSeeds, seedsFrom, Tally, tellFailure } from "../test/sim/campaign.ts";
-import { mutantOptions } from "../test/sim/find-mutant.ts";
-import type { Mutant } from "../test/sim/mutants.ts";
-import { runSeed, type RunOptions } from "../test/sim/run-seed.ts";
-import { searching } from "../test/sim/search/searched-world.ts";
-import { simplificationNames, simplifying } from "../test/sim/simplify.ts";
-import { formatLine, Trace } from "../test/sim/trace.ts";
+import { allMutants } from "../test/simulation/core/all-mutants.ts";
+import { runSeeds, seedsFrom, Tally, tellFailure } from "../test/simulation/core/campaign.ts";
+import { mutantOptions } from "../test/simulation/core/find-mutant.ts";
+import type { Mutant } from "../test/simulation/core/mutants.ts";
+import { runSeed, type RunOptions } from "../test/simulation/core/run-seed.ts";
+import { searching } from "../test/simulation/core/search/searched-world.ts";
+import { simplificationNames, simplifying } from "../test/simulation/core/simplify.ts";
+import { formatLine, Trace } from "../test/simulation/core/trace.ts";
 import { useNextFormats } from "./lib/next-formats.ts";
 
 const usage = `npm run simulate -- [--seeds N] [--minutes M] [--seed N] [--search] [--trace] [--next] [--without NAME,…] [--mutant TEXT]

@@ -2,10 +2,10 @@
 
 import { describe, expect, test } from "vitest";
 import { readTree } from "./support/source-tree.ts";
-import { leaseMutants } from "./sim/lease-mutants.ts";
-import { memberMutants } from "./sim/member-mutants.ts";
-import { mutants } from "./sim/mutants.ts";
-import { snapshotMutants } from "./sim/snapshot-mutants.ts";
+import { leaseMutants } from "./simulation/core/lease-mutants.ts";
+import { memberMutants } from "./simulation/core/member-mutants.ts";
+import { mutants } from "./simulation/core/mutants.ts";
+import { snapshotMutants } from "./simulation/core/snapshot-mutants.ts";
 
 const hazards = 53;
 const tree = readTree();

@@ -3,7 +3,7 @@
 import { fork } from "node:child_process";
 import { once } from "node:events";
 import { join } from "node:path";
-import type { Conditions, Figure } from "../../test/world/benchmark/scenes.ts";
+import type { Conditions, Figure } from "../../test/simulation/world/benchmark/scenes.ts";
 import { compare, type Line } from "./figure-values.ts";
 import type { Answer, Question } from "./release-process.ts";
 import { writeReleaseTree } from "./release-tree.ts";

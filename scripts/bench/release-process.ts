@@ -1,6 +1,6 @@
 /** Measures the figures that the parent process asks for, in the folder of `writeReleaseTree`. */
 
-import type { Conditions, Measured } from "../../test/world/benchmark/scenes.ts";
+import type { Conditions, Measured } from "../../test/simulation/world/benchmark/scenes.ts";
 import { loadFigures } from "./figures.ts";
 
 export interface Question {

@@ -1,6 +1,6 @@
 /** `npm run bench -- --world`: what users in several regions wait and pay, in virtual time. */
 
-import type { Figure } from "../../test/world/benchmark/scenes.ts";
+import type { Figure } from "../../test/simulation/world/benchmark/scenes.ts";
 import { compareWithRelease, type ExtraColumn } from "./against.ts";
 import { formatValues, isRate } from "./figure-values.ts";
 import { loadFigures, measureNext } from "./figures.ts";

@@ -6,7 +6,7 @@
  */
 
 import { skip, type Transaction } from "../../src/client/index.ts";
-import { demand } from "../system/breach.ts";
+import { demand } from "../simulation/system/breach.ts";
 import { type Call, type Caller, describe, isDenied, sleep, WorkError } from "./caller.ts";
 import type { Ending, Workload } from "./workload.ts";
 

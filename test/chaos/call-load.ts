@@ -5,8 +5,8 @@ import { connect } from "../../src/client/index.ts";
 import type { Connection } from "../calls/caller.ts";
 import { checkWorkload, compete, type Workload } from "../calls/workload.ts";
 import { type WorkloadKind, workloadKinds } from "../calls/workloads.ts";
-import { Random } from "../sim/random.ts";
-import { Breach } from "../system/breach.ts";
+import { Random } from "../simulation/core/random.ts";
+import { Breach } from "../simulation/system/breach.ts";
 import { note } from "./http.ts";
 import type { Verdict } from "./verdict.ts";
 

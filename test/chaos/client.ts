@@ -2,7 +2,7 @@
 
 import { setTimeout as sleep } from "node:timers/promises";
 import type { Condition, KeyValueCall } from "../../src/tools/linearizability/key-value-call.ts";
-import type { Random } from "../sim/random.ts";
+import type { Random } from "../simulation/core/random.ts";
 import type { ClientApi, Result, StaleRead } from "./client-api.ts";
 import { lastingKeys, type Round } from "./keys.ts";
 import type { Record, StaleSeen } from "./record.ts";

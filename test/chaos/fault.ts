@@ -1,6 +1,6 @@
 /** The contract of faults, and what they can control: processes, network and load. */
 
-import type { Random } from "../sim/random.ts";
+import type { Random } from "../simulation/core/random.ts";
 import type { LinkRule, Network } from "./network.ts";
 import type { NodeHandle } from "./node-handle.ts";
 

@@ -1,7 +1,7 @@
 /** Runs all clients until they are stopped, with new keys every few seconds. */
 
 import { setTimeout as sleep } from "node:timers/promises";
-import { Random } from "../sim/random.ts";
+import { Random } from "../simulation/core/random.ts";
 import { Client, type LoadWorld } from "./client.ts";
 import { makeRound, type Round, roundMs } from "./keys.ts";
 

@@ -3,7 +3,7 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import type { Operation } from "../../src/tools/linearizability/history.ts";
 import type { LockAnswer, LockCall } from "../../src/tools/linearizability/lock-model.ts";
-import type { Random } from "../sim/random.ts";
+import type { Random } from "../simulation/core/random.ts";
 import { clusterTimeoutMs } from "./client-api.ts";
 import { send } from "./http.ts";
 

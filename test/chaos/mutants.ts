@@ -5,8 +5,8 @@ import { SqlNodeStorage } from "../../src/node/storage/sql-storage.ts";
 import type { HardState } from "../../src/raft/entry.ts";
 import { Leader } from "../../src/raft/leader.ts";
 import type { Raft } from "../../src/raft/raft.ts";
-import { patchMethod, type Undo } from "../sim/patch.ts";
-import { admitFirstWaiter, shiftMax } from "../system/call-mutants.ts";
+import { patchMethod, type Undo } from "../simulation/core/patch.ts";
+import { admitFirstWaiter, shiftMax } from "../simulation/system/call-mutants.ts";
 
 export interface Mutant {
   /** A description of the mistake. */

@@ -5,7 +5,7 @@ import { faults, Nemesis } from "./nemesis.ts";
 import type { Arena } from "./fault.ts";
 import type { NodeHandle } from "./node-handle.ts";
 import { Network } from "./network.ts";
-import { Random } from "../sim/random.ts";
+import { Random } from "../simulation/core/random.ts";
 
 beforeEach(() => void vi.useFakeTimers({ toFake: ["performance", "setTimeout"] }));
 afterEach(() => void vi.useRealTimers());

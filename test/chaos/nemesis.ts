@@ -1,6 +1,6 @@
 /** Draws faults in each lane from one seed, and records when each was active. */
 
-import { Random } from "../sim/random.ts";
+import { Random } from "../simulation/core/random.ts";
 import { type Arena, type Fault, type Lane, until } from "./fault.ts";
 import { groupFaults } from "./group-faults.ts";
 import { networkFaults } from "./network-faults.ts";

@@ -5,7 +5,7 @@ import type { AddressInfo } from "node:net";
 import { afterEach, beforeEach, expect, test } from "vitest";
 import { type LinkRule, Network } from "./network.ts";
 import { deliveryPath } from "./routed-namespace.ts";
-import { Random } from "../sim/random.ts";
+import { Random } from "../simulation/core/random.ts";
 import { patience } from "../support/patience.ts";
 
 let calls: { readonly path: string; readonly group: string; readonly body: string }[] = [];

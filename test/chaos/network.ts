@@ -5,7 +5,7 @@ import { createServer, type IncomingMessage, type Server, type ServerResponse } 
 import type { AddressInfo } from "node:net";
 import { setTimeout as sleep } from "node:timers/promises";
 import { Agent, request } from "undici";
-import type { Random } from "../sim/random.ts";
+import type { Random } from "../simulation/core/random.ts";
 import { deliveryPath, nodeOf } from "./routed-namespace.ts";
 
 /** The condition of one direction of a link. */

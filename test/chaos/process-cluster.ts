@@ -4,7 +4,7 @@ import { randomUUID } from "node:crypto";
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { Random } from "../sim/random.ts";
+import { Random } from "../simulation/core/random.ts";
 import { bundleWorker, stopBundler } from "../../src/tools/local/bundle.ts";
 import { Leaderships } from "../smoke/leaderships.ts";
 import { Network } from "./network.ts";

@@ -1,7 +1,7 @@
 /** One run: starts cluster, clients and nemesis, and checks the results until the time is over or a rule breaks. */
 
 import { setTimeout as sleep } from "node:timers/promises";
-import { Random } from "../sim/random.ts";
+import { Random } from "../simulation/core/random.ts";
 import { CallLoad } from "./call-load.ts";
 import { etcdApi } from "./etcd-api.ts";
 import type { Arena } from "./fault.ts";

@@ -7,7 +7,7 @@ import { etcdWatch } from "./etcd-watch.ts";
 import { restWatch } from "./rest-watch.ts";
 import type { WatchApi } from "./watch-api.ts";
 import { Watcher } from "./watchers.ts";
-import { Random } from "../sim/random.ts";
+import { Random } from "../simulation/core/random.ts";
 
 type Serve = (incoming: IncomingMessage, body: string, outgoing: ServerResponse) => void;
 

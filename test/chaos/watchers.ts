@@ -1,7 +1,7 @@
 /** Clients that watch all keys through any process, resume elsewhere, and record the events. */
 
 import { setTimeout as sleep } from "node:timers/promises";
-import type { Random } from "../sim/random.ts";
+import type { Random } from "../simulation/core/random.ts";
 import { send } from "./http.ts";
 import type { WatchMessage, WatchEvent, WatchApi } from "./watch-api.ts";
 

@@ -5,7 +5,7 @@ import { migrationHistory } from "../../scripts/bench/migration-history.ts";
 import { decodeRecord } from "../../src/classes/machine/log-record.ts";
 import { readStatements } from "../../src/support/sql/statement.ts";
 import type { Sql } from "../../src/support/sql/sql.ts";
-import { Random } from "../sim/random.ts";
+import { Random } from "../simulation/core/random.ts";
 import { seeds } from "../support/extent.ts";
 import { NodeSql } from "../support/node-sql.ts";
 import { ClassNode, TestClass, write } from "./class-node.ts";

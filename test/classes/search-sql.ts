@@ -1,6 +1,6 @@
 /** Statements for FTS5 tables with their own rows, as applications write them. */
 
-import type { Random } from "../sim/random.ts";
+import type { Random } from "../simulation/core/random.ts";
 
 export const searchSchema = [
   "CREATE TABLE notes (id INTEGER PRIMARY KEY, text TEXT)",

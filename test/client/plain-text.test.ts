@@ -5,7 +5,7 @@ import { afterEach, beforeEach, expect, test, vi } from "vitest";
 import { isExposed } from "../../src/client/base/plain-text.ts";
 import { connect } from "../../src/client/index.ts";
 import { checkExposure } from "../../src/tools/cli/settings.ts";
-import { Random } from "../sim/random.ts";
+import { Random } from "../simulation/core/random.ts";
 
 const fetch = vi.fn(() => Promise.reject(new Error("not sent")));
 beforeEach(() => {

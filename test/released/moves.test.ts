@@ -2,10 +2,10 @@
 
 import { afterEach, beforeEach, expect, test } from "vitest";
 import { KeyValueNode } from "../../src/store/node.ts";
-import { drawSettings, ofEarlierProject } from "../system/settings.ts";
-import { SimulatedSystem } from "../system/simulated-system.ts";
-import { begin } from "../system/steps/step-kind.ts";
-import { TraceHash } from "../system/trace-hash.ts";
+import { drawSettings, ofEarlierProject } from "../simulation/system/settings.ts";
+import { SimulatedSystem } from "../simulation/system/simulated-system.ts";
+import { begin } from "../simulation/system/steps/step-kind.ts";
+import { TraceHash } from "../simulation/system/trace-hash.ts";
 import { loadRelease } from "./nodes.ts";
 
 const ids = ["n1", "n2", "n3"];

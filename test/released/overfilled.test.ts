@@ -6,9 +6,9 @@ import { KeyValueNode } from "../../src/store/node.ts";
 import { KeyValueMachine } from "../../src/store/machine/machine.ts";
 import { recoveryConfirmation } from "../../src/node/protocol/membership.ts";
 import type { SqlCursor, SqlRow, SqlValue } from "../../src/support/sql/sql.ts";
-import { JournaledSql } from "../system/journaled-sql.ts";
-import type { Reply } from "../system/record.ts";
-import { ids, SmallGroup } from "../system/small-group.ts";
+import { JournaledSql } from "../simulation/system/journaled-sql.ts";
+import type { Reply } from "../simulation/system/record.ts";
+import { ids, SmallGroup } from "../simulation/system/small-group.ts";
 import { loadRelease, type Release } from "./nodes.ts";
 
 const diskBytes = 1_500_000;

@@ -6,4 +6,4 @@ export {
   DurableObject as WorkerEntrypoint,
   env,
   waitUntil,
-} from "../fuzz/durable-object.ts";
+} from "../simulation/fuzz/durable-object.ts";

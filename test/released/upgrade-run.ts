@@ -3,17 +3,17 @@
 import { createApp } from "../../src/deployment/app.ts";
 import { deployedProtocol } from "../../src/support/settings/timing.ts";
 import { KeyValueNode } from "../../src/store/node.ts";
-import { Random } from "../sim/random.ts";
-import { checkPromises } from "../system/checks/check-promises.ts";
-import { type Plot, play, type Step } from "../system/plot.ts";
-import { drawSettings, ofEarlierProject, type Settings } from "../system/settings.ts";
-import { SimulatedSystem } from "../system/simulated-system.ts";
-import { type Listener, TraceHash } from "../system/trace-hash.ts";
-import { faultSteps } from "../system/steps/faults.ts";
-import { keySteps } from "../system/steps/keys.ts";
-import { placeSteps } from "../system/steps/places.ts";
-import { timeSteps } from "../system/steps/time.ts";
-import { ask, begin, type Phase } from "../system/steps/step-kind.ts";
+import { Random } from "../simulation/core/random.ts";
+import { checkPromises } from "../simulation/system/checks/check-promises.ts";
+import { type Plot, play, type Step } from "../simulation/system/plot.ts";
+import { drawSettings, ofEarlierProject, type Settings } from "../simulation/system/settings.ts";
+import { SimulatedSystem } from "../simulation/system/simulated-system.ts";
+import { type Listener, TraceHash } from "../simulation/system/trace-hash.ts";
+import { faultSteps } from "../simulation/system/steps/faults.ts";
+import { keySteps } from "../simulation/system/steps/keys.ts";
+import { placeSteps } from "../simulation/system/steps/places.ts";
+import { timeSteps } from "../simulation/system/steps/time.ts";
+import { ask, begin, type Phase } from "../simulation/system/steps/step-kind.ts";
 import type { Release } from "./nodes.ts";
 
 const ids = ["n1", "n2", "n3"];

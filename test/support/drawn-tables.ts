@@ -1,6 +1,6 @@
 /** Draws databases with odd names, keys and values, and describes a database exactly, for comparisons. */
 
-import { Random } from "../sim/random.ts";
+import { Random } from "../simulation/core/random.ts";
 
 export const quote = (name: string): string => `"${name.replaceAll('"', '""')}"`;
 export const pick = <Item>(random: Random, items: readonly Item[]): Item => items[random.below(items.length)]!;

@@ -1,6 +1,6 @@
 /** Draws programs whose triggers keep a full-text index of some rows, in the ways that applications write them. */
 
-import type { Random } from "../sim/random.ts";
+import type { Random } from "../simulation/core/random.ts";
 
 type OfRow = (row: string) => string;
 

@@ -2,7 +2,7 @@
 
 import { configureGlobal } from "fast-check";
 import { beforeEach } from "vitest";
-import { Random } from "../sim/random.ts";
+import { Random } from "../simulation/core/random.ts";
 
 const seed = Number(process.env["PROPERTY_SEED"] ?? 1);
 

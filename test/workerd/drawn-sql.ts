@@ -1,7 +1,7 @@
 /** Draws the commands of a state machine whose SQL depends on its connection, and runs them on any database. */
 
 import type { Sql } from "../../src/support/sql/sql.ts";
-import type { Random } from "../sim/random.ts";
+import type { Random } from "../simulation/core/random.ts";
 
 /** `first` takes one row and leaves the cursor open. `around` reads one row before the next step, and the others after it. */
 export type Step = readonly [text: string, reading?: "first" | "around"];

@@ -9,7 +9,7 @@ import { MachineGuard } from "../../src/machines/guard/machine-guard.ts";
 import type { StateMachine } from "../../src/node/state-machine.ts";
 import type { Sql } from "../../src/support/sql/sql.ts";
 import { reset } from "../../src/tools/local/plugin-reset.ts";
-import { Random } from "../sim/random.ts";
+import { Random } from "../simulation/core/random.ts";
 import { contents, drawConflict, drawScript, rebuild, runScript, schema, type Script } from "./drawn-sql.ts";
 import { faults } from "./faults.ts";
 import { NumberGroup } from "./number-node.ts";

@@ -8,7 +8,7 @@ import { afterEach, expect, test } from "vitest";
 import { replicas } from "../../src/classes/caller/replicas.ts";
 import { exactRows } from "../classes/copies.ts";
 import { drawStatement, ordinarySchema } from "../classes/ordinary-sql.ts";
-import { Random } from "../sim/random.ts";
+import { Random } from "../simulation/core/random.ts";
 import { type Kept, LAB, lab } from "./lab.ts";
 import { rowsOf } from "./node-rows.ts";
 import type { Ported, Unawaiting, WithDrizzle, WithFetch, WithKysely } from "./orms.ts";

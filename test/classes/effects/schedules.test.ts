@@ -3,7 +3,7 @@
 import { expect, test, vi } from "vitest";
 import { alarmMethod } from "../../../src/classes/effects/schedules.ts";
 import { ClassNode, TestClass, write } from "../class-node.ts";
-import { Random } from "../../sim/random.ts";
+import { Random } from "../../simulation/core/random.ts";
 import { patience } from "../../support/patience.ts";
 
 /** Writes down what runs, and when. */

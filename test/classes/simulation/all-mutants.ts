@@ -1,6 +1,6 @@
 /** The deliberate bugs of both simulations of replicated objects, each with the run that must notice it. */
 
-import { sampleMutants } from "../../support/mutant-runner.ts";
+import { sampleMutants } from "../../simulation/mutants/mutant-runner.ts";
 import { type Mutant, mutants } from "./mutants.ts";
 import { run } from "./run.ts";
 import { mutants as waitingMutants } from "./waiting/mutants.ts";

@@ -3,13 +3,13 @@
 import { deployedProtocol, type Timing } from "../../../src/support/settings/timing.ts";
 import type { KeyValueNode } from "../../../src/store/node.ts";
 import { type Replicas, replicas } from "../../../src/classes/caller/replicas.ts";
-import { Random } from "../../sim/random.ts";
-import { Deployment } from "../../system/deployment.ts";
-import { Network } from "../../system/network.ts";
-import type { StoredObject } from "../../system/object.ts";
-import { platformContext } from "../../system/isolate.ts";
-import { Actor, Timeline } from "../../system/timeline.ts";
-import type { TraceHash } from "../../system/trace-hash.ts";
+import { Random } from "../../simulation/core/random.ts";
+import { Deployment } from "../../simulation/system/deployment.ts";
+import { Network } from "../../simulation/system/network.ts";
+import type { StoredObject } from "../../simulation/system/object.ts";
+import { platformContext } from "../../simulation/system/isolate.ts";
+import { Actor, Timeline } from "../../simulation/system/timeline.ts";
+import type { TraceHash } from "../../simulation/system/trace-hash.ts";
 import { Generated, Renewed, serviceUrl } from "./generated.ts";
 import { Service } from "./service.ts";
 

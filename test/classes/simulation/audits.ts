@@ -2,7 +2,7 @@
 
 import type { Replica } from "../../../src/classes/caller/replicas.ts";
 import type { ReplicaOptions } from "../../../src/classes/caller/options.ts";
-import type { Random } from "../../sim/random.ts";
+import type { Random } from "../../simulation/core/random.ts";
 import { type Application, nodes } from "./application.ts";
 import type { Generated } from "./generated.ts";
 

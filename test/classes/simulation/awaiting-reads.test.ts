@@ -6,7 +6,7 @@ import { groupTarget } from "../../../src/group/base/target.ts";
 import { clientOf } from "../../../src/group/client/binding-clients.ts";
 import { Replicated } from "../../../src/index.ts";
 import type { Env } from "../../../src/support/settings/env.ts";
-import { Random } from "../../sim/random.ts";
+import { Random } from "../../simulation/core/random.ts";
 import { type Application, nodes } from "./application.ts";
 import { Callers } from "./callers.ts";
 

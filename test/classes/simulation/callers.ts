@@ -2,8 +2,8 @@
 
 import type { Replica } from "../../../src/classes/caller/replicas.ts";
 import type { ReplicaOptions } from "../../../src/classes/caller/options.ts";
-import { Random } from "../../sim/random.ts";
-import { TraceHash } from "../../system/trace-hash.ts";
+import { Random } from "../../simulation/core/random.ts";
+import { TraceHash } from "../../simulation/system/trace-hash.ts";
 import { Application, type Isolate } from "./application.ts";
 
 export class Callers<Class> {

@@ -3,8 +3,8 @@
 import { afterEach, beforeEach, expect, test } from "vitest";
 import { replicate } from "../../../src/index.ts";
 import { outsideRuns } from "../../../src/classes/sandbox/late-code.ts";
-import { Random } from "../../sim/random.ts";
-import { TraceHash } from "../../system/trace-hash.ts";
+import { Random } from "../../simulation/core/random.ts";
+import { TraceHash } from "../../simulation/system/trace-hash.ts";
 import { Application, nodes } from "./application.ts";
 
 type Work = (ctx: DurableObjectState) => unknown;

@@ -6,9 +6,9 @@ import { type Replica, replicas } from "../../../src/classes/caller/replicas.ts"
 import { replicate } from "../../../src/classes/replicate.ts";
 import { Replicated } from "../../../src/classes/replicated.ts";
 import { loadReplicated, previousRelease } from "../../released/nodes.ts";
-import { Random } from "../../sim/random.ts";
+import { Random } from "../../simulation/core/random.ts";
 import { seeds } from "../../support/extent.ts";
-import { TraceHash } from "../../system/trace-hash.ts";
+import { TraceHash } from "../../simulation/system/trace-hash.ts";
 import { Application, nodes } from "./application.ts";
 
 const previous = await loadReplicated(previousRelease);

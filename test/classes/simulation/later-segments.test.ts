@@ -5,10 +5,10 @@ import { type Replica, replicate } from "../../../src/index.ts";
 import { outsideRuns } from "../../../src/classes/sandbox/late-code.ts";
 import { callLibrary } from "../../../src/classes/caller/stub.ts";
 import { importMethod } from "../../../src/classes/transfer/table-import.ts";
-import { Random } from "../../sim/random.ts";
-import { StoredObject } from "../../system/object.ts";
-import type { Actor } from "../../system/timeline.ts";
-import { TraceHash } from "../../system/trace-hash.ts";
+import { Random } from "../../simulation/core/random.ts";
+import { StoredObject } from "../../simulation/system/object.ts";
+import type { Actor } from "../../simulation/system/timeline.ts";
+import { TraceHash } from "../../simulation/system/trace-hash.ts";
 import { Application, nodes } from "./application.ts";
 
 const definition = "CREATE TABLE IF NOT EXISTS notes (text)";

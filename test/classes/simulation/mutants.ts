@@ -10,7 +10,7 @@ import { Methods } from "../../../src/classes/machine/methods.ts";
 import type { MethodsHost } from "../../../src/classes/machine/methods-host.ts";
 import { Schedules } from "../../../src/classes/effects/schedules.ts";
 import type { Sql } from "../../../src/support/sql/sql.ts";
-import { patchGetter, patchMethod } from "../../sim/patch.ts";
+import { patchGetter, patchMethod } from "../../simulation/core/patch.ts";
 
 export interface Mutant {
   /** What the mutant does wrong. */

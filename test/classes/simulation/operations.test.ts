@@ -7,10 +7,10 @@ import { type Replica, replicas } from "../../../src/classes/caller/replicas.ts"
 import { Replicated } from "../../../src/classes/replicated.ts";
 import type { ExportSource } from "../../../src/group/backups/export-source.ts";
 import { loadReplicated, previousRelease } from "../../released/nodes.ts";
-import { Random } from "../../sim/random.ts";
+import { Random } from "../../simulation/core/random.ts";
 import { isLong } from "../../support/extent.ts";
-import { Actor, Timeline } from "../../system/timeline.ts";
-import { TraceHash } from "../../system/trace-hash.ts";
+import { Actor, Timeline } from "../../simulation/system/timeline.ts";
+import { TraceHash } from "../../simulation/system/trace-hash.ts";
 import { exactRows } from "../copies.ts";
 import { Application, nodes } from "./application.ts";
 import { serviceUrl } from "./generated.ts";

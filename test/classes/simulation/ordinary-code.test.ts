@@ -7,9 +7,9 @@ import { type Replica, replicate } from "../../../src/index.ts";
 import { outsideRuns, presentRun } from "../../../src/classes/sandbox/late-code.ts";
 import { lifeOf } from "../../../src/classes/sandbox/life-of.ts";
 import type { Life } from "../../../src/classes/wrapped/life.ts";
-import { Random } from "../../sim/random.ts";
-import { Actor } from "../../system/timeline.ts";
-import { TraceHash } from "../../system/trace-hash.ts";
+import { Random } from "../../simulation/core/random.ts";
+import { Actor } from "../../simulation/system/timeline.ts";
+import { TraceHash } from "../../simulation/system/trace-hash.ts";
 import { Application, nodes } from "./application.ts";
 
 let deployment: Application;

@@ -1,6 +1,6 @@
 /** Random methods: short programs over random tables, which can throw, and ask for later methods and effects. */
 
-import type { Random } from "../../sim/random.ts";
+import type { Random } from "../../simulation/core/random.ts";
 import { drawStatement } from "../ordinary-sql.ts";
 
 export const tables = ["red", "green"] as const;

@@ -1,7 +1,7 @@
 /** One run: random calls of two objects through faults, a quiet time, and the comparison with the model. */
 
-import { Random } from "../../sim/random.ts";
-import { type Listener, TraceHash } from "../../system/trace-hash.ts";
+import { Random } from "../../simulation/core/random.ts";
+import { type Listener, TraceHash } from "../../simulation/system/trace-hash.ts";
 import { auditSoon, Ending, endings } from "./audits.ts";
 import { type Asked, check } from "./check.ts";
 import { Application, nodes } from "./application.ts";

@@ -1,8 +1,8 @@
 /** A service outside of the deployment that answers each request by its path, and fails at times. */
 
-import type { Random } from "../../sim/random.ts";
-import type { Runtime } from "../../system/exchange.ts";
-import { VirtualRequest, VirtualResponse } from "../../system/http.ts";
+import type { Random } from "../../simulation/core/random.ts";
+import type { Runtime } from "../../simulation/system/exchange.ts";
+import { VirtualRequest, VirtualResponse } from "../../simulation/system/http.ts";
 import { serviceUrl } from "./generated.ts";
 
 export interface Arrival {

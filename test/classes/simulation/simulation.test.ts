@@ -2,7 +2,7 @@
 
 import { expect, test } from "vitest";
 import { extent } from "../../support/extent.ts";
-import { findMutant, seedsAfterShift } from "../../support/mutant-runner.ts";
+import { findMutant, seedsAfterShift } from "../../simulation/mutants/mutant-runner.ts";
 import { sampledMutants } from "./all-mutants.ts";
 import { mutantSeeds } from "./mutant-seeds.ts";
 import { run } from "./run.ts";

@@ -3,7 +3,7 @@
 import { expect, test } from "vitest";
 import { importMethod } from "../../../src/classes/transfer/table-import.ts";
 import { pageOf } from "../../../src/classes/transfer/table-pages.ts";
-import { Random } from "../../sim/random.ts";
+import { Random } from "../../simulation/core/random.ts";
 import { ClassNode, TestClass, write } from "../class-node.ts";
 import { exactRows } from "../copies.ts";
 

@@ -7,7 +7,7 @@ import { shareRowids } from "../../../src/classes/earlier-releases/common-rowids
 import { readWatchedSchema } from "../../../src/classes/tables/watched-schema.ts";
 import { exportRanges } from "../../../src/classes/transfer/table-export.ts";
 import type { Sql } from "../../../src/support/sql/sql.ts";
-import { Random } from "../../sim/random.ts";
+import { Random } from "../../simulation/core/random.ts";
 import { extent } from "../../support/extent.ts";
 import { NodeSql } from "../../support/node-sql.ts";
 import { ClassNode, TestClass, write } from "../class-node.ts";

@@ -17,7 +17,7 @@ import { Recorder } from "../../../src/classes/tables/recorder.ts";
 import { RowCapture } from "../../../src/classes/tables/row-capture.ts";
 import { decodeValue, encodeValue } from "../../../src/classes/codec/values.ts";
 import type { Sql } from "../../../src/support/sql/sql.ts";
-import { Random } from "../../sim/random.ts";
+import { Random } from "../../simulation/core/random.ts";
 import { NodeSql } from "../../support/node-sql.ts";
 import { ClassNode, TestClass, write } from "../class-node.ts";
 import { exactRows } from "../copies.ts";

@@ -5,7 +5,7 @@ import { encodeValue } from "../../../src/classes/codec/values.ts";
 import { storedJson } from "../../../src/deployment/tables/dump/stored-json.ts";
 import { storedCell } from "../../../src/deployment/tables/stored-cell.ts";
 import { cellText } from "../../../src/tools/shared/table-text.ts";
-import { Random } from "../../sim/random.ts";
+import { Random } from "../../simulation/core/random.ts";
 
 const cellOf = (value: unknown, length = 1_000_000) =>
   storedCell({ type: "blob", text: encodeValue(value, "It has").toHex() }, length, true);

@@ -3,7 +3,7 @@
 import { afterAll, expect, test } from "vitest";
 import workerd from "workerd/package.json" with { type: "json" };
 import { startWorkers } from "../../../src/tools/local/local-worker.ts";
-import { Random } from "../../sim/random.ts";
+import { Random } from "../../simulation/core/random.ts";
 import type { Step } from "../../support/sources-worker.ts";
 import { cryptoExports, globals } from "./verdicts.ts";
 

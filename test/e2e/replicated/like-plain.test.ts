@@ -3,7 +3,7 @@
 import { afterAll, describe, expect, test } from "vitest";
 import { readDeployment } from "../../../scripts/lib/deployment.ts";
 import { startWorkers } from "../../../src/tools/local/local-worker.ts";
-import { Random } from "../../sim/random.ts";
+import { Random } from "../../simulation/core/random.ts";
 import type { Place } from "../../support/places.ts";
 import { steady } from "../../support/steady-timing.ts";
 

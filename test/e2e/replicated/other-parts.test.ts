@@ -10,7 +10,7 @@ import { text } from "node:stream/consumers";
 import { afterAll, beforeAll, expect, test } from "vitest";
 import type { Effect } from "../../../src/index.ts";
 import { startCluster, type TestCluster } from "../../../src/tools/local/testing.ts";
-import { Random } from "../../sim/random.ts";
+import { Random } from "../../simulation/core/random.ts";
 import type { Way } from "../../support/parts-worker.ts";
 import { projectPath } from "../../support/source-tree.ts";
 import { patience } from "../patience.ts";

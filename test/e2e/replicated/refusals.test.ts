@@ -4,7 +4,7 @@ import { afterAll, expect, test } from "vitest";
 import { readDeployment } from "../../../scripts/lib/deployment.ts";
 import { withCalmTiming } from "../../../src/tools/local/calm-timing.ts";
 import { startWorkers } from "../../../src/tools/local/local-worker.ts";
-import { Random } from "../../sim/random.ts";
+import { Random } from "../../simulation/core/random.ts";
 
 const { compatibilityDate, compatibilityFlags } = readDeployment();
 const miniflare = await startWorkers([

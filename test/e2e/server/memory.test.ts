@@ -2,8 +2,8 @@
 
 import { gzipSync } from "node:zlib";
 import { afterAll, beforeAll, expect, test } from "vitest";
-import { type CappedCluster, startCappedCluster } from "../../fuzz/capped-cluster.ts";
-import { doors, drawInput } from "../../fuzz/inflated-input.ts";
+import { type CappedCluster, startCappedCluster } from "../../simulation/fuzz/capped-cluster.ts";
+import { doors, drawInput } from "../../simulation/fuzz/inflated-input.ts";
 
 let cluster: CappedCluster;
 

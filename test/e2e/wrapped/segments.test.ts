@@ -330,7 +330,7 @@ describe("an alarm that waits", () => {
 });
 
 describe("a call that stores nothing", () => {
-  // A change of leader adds entries, and a long burst on a busy machine can meet one. So test/world counts 1,000 calls.
+  // A change of leader adds entries, and a long burst on a busy machine can meet one. So test/simulation/world counts 1,000 calls.
   test("adds no entry in 100 calls, keeps the fields, and leaves the database as it is", async () => {
     const { object } = await create();
     const lastIndex = async (): Promise<number> => {

@@ -4,7 +4,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { afterAll, beforeAll, expect, test } from "vitest";
 import { readDeployment } from "../../../scripts/lib/deployment.ts";
 import { startWorkers } from "../../../src/tools/local/local-worker.ts";
-import { Random } from "../../sim/random.ts";
+import { Random } from "../../simulation/core/random.ts";
 import { steady } from "../../support/steady-timing.ts";
 import type { Step } from "../../support/wrapped-classes.ts";
 import type { Order } from "../../support/wrapped-worker.ts";

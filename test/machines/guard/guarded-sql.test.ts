@@ -6,7 +6,7 @@ import { MachineGuard } from "../../../src/machines/guard/machine-guard.ts";
 import { MachineStart } from "../../../src/machines/snapshot/machine-start.ts";
 import type { Sql } from "../../../src/support/sql/sql.ts";
 import type { StateMachine } from "../../../src/node/state-machine.ts";
-import { Random } from "../../sim/random.ts";
+import { Random } from "../../simulation/core/random.ts";
 import { NodeSql } from "../../support/node-sql.ts";
 
 type Step = readonly [text: string, ...values: string[]];

@@ -4,7 +4,7 @@ import { expect, test } from "vitest";
 import { inWorld, type Visitor } from "../../../src/machines/guard/machine-world.ts";
 import { Chance } from "../../../src/node/sandbox/chance.ts";
 import { endLostRun } from "../../../src/node/sandbox/lost-run.ts";
-import { Random } from "../../sim/random.ts";
+import { Random } from "../../simulation/core/random.ts";
 
 const visitor: Visitor = {
   isCalling: true,

@@ -5,7 +5,7 @@ import { exactlyOnce } from "../../../src/machines/exactly-once/exactly-once.ts"
 import { MachineGuard } from "../../../src/machines/guard/machine-guard.ts";
 import type { StateMachine } from "../../../src/node/state-machine.ts";
 import type { Sql } from "../../../src/support/sql/sql.ts";
-import { Random } from "../../sim/random.ts";
+import { Random } from "../../simulation/core/random.ts";
 import { NodeSql } from "../../support/node-sql.ts";
 
 const [encoder, decoder] = [new TextEncoder(), new TextDecoder()];

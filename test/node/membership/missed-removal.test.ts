@@ -2,8 +2,8 @@
 
 import { expect, test } from "vitest";
 import type { Ended } from "../../../src/node/membership/administration.ts";
-import { calmSettings } from "../../sim/settings.ts";
-import { Stage } from "../../sim/stage.ts";
+import { calmSettings } from "../../simulation/core/settings.ts";
+import { Stage } from "../../simulation/core/stage.ts";
 
 test("learns that it is not a member, and lets the group stay quiescent", async () => {
   const { options } = calmSettings(4);

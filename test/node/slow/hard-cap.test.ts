@@ -19,7 +19,7 @@ import { SqlSnapshots } from "../../../src/node/snapshot/sql-snapshots.ts";
 import { FullStoreLoad, type Given, times } from "../../store/machine/space/full-store-load.ts";
 import { RandomLog } from "../../store/machine/random-log.ts";
 import { put, range, remove, txn } from "../../store/machine/requests.ts";
-import { Random } from "../../sim/random.ts";
+import { Random } from "../../simulation/core/random.ts";
 import { extent } from "../../support/extent.ts";
 import { membershipOf } from "../group-membership.ts";
 import { options, threeVoters } from "../host.ts";

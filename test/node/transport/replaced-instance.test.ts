@@ -2,7 +2,7 @@
 
 import { expect, test } from "vitest";
 import type { NodeId } from "../../../src/raft/entry.ts";
-import { Stage } from "../../sim/stage.ts";
+import { Stage } from "../../simulation/core/stage.ts";
 
 /** Opens or blocks the connections between two nodes, in both directions. */
 function block(stage: Stage, one: NodeId, other: NodeId, blocked: boolean): void {

@@ -2,8 +2,8 @@
 
 import type { CallOutcome } from "../../../src/node/protocol/calls.ts";
 import { expect, test } from "vitest";
-import { calmSettings } from "../../sim/settings.ts";
-import { Stage } from "../../sim/stage.ts";
+import { calmSettings } from "../../simulation/core/settings.ts";
+import { Stage } from "../../simulation/core/stage.ts";
 
 test.each(["n1", "n2"])("%s, quiescent since before a write, gets the write when a read asks for it", async (id) => {
   const { options } = calmSettings(3);

@@ -2,9 +2,9 @@
 
 import { resolve } from "node:path";
 import { expect, test } from "vitest";
-import { atSite } from "../../world/moves/scene.ts";
-import type { Site } from "../../world/story/site.ts";
-import { hour } from "../../world/world.ts";
+import { atSite } from "../../simulation/world/moves/scene.ts";
+import type { Site } from "../../simulation/world/story/site.ts";
+import { hour } from "../../simulation/world/world.ts";
 import { loadState } from "./state-file.ts";
 
 const file = resolve(import.meta.dirname, "format-0.8.br");

@@ -2,7 +2,7 @@
 
 import { readFileSync } from "node:fs";
 import { brotliDecompressSync } from "node:zlib";
-import type { World } from "../../world/world.ts";
+import type { World } from "../../simulation/world/world.ts";
 
 /** The first line of the file. The pages of each object's database follow it, in the order of `objects`. */
 interface Header<Notes> {

@@ -1,7 +1,7 @@
 /** A key that is put back has the TTL that it had, however quiet the store was. */
 
 import { expect, test } from "vitest";
-import { Random } from "../../sim/random.ts";
+import { Random } from "../../simulation/core/random.ts";
 import { TestClient } from "./client.ts";
 
 const ttlMs = 60_000;

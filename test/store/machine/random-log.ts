@@ -8,7 +8,7 @@ import {
   fingerprintBytes,
   type Operation,
 } from "../../../src/store/model/model.ts";
-import type { Random } from "../../sim/random.ts";
+import type { Random } from "../../simulation/core/random.ts";
 import { bytes, increment, put, range, remove, txn } from "./requests.ts";
 
 export interface Sizes {

@@ -5,7 +5,7 @@ import { dayMs } from "../../../src/support/time/time.ts";
 import { decodeCommand } from "../../../src/store/model/command-codec.ts";
 import { idempotencyWindowMs } from "../../../src/store/model/limits.ts";
 import { type CommandBody, fingerprintBytes, type Idempotency } from "../../../src/store/model/model.ts";
-import { Random } from "../../sim/random.ts";
+import { Random } from "../../simulation/core/random.ts";
 import { seeds } from "../../support/extent.ts";
 import { tablesWith } from "../../support/stored-text.ts";
 import { TestStore } from "./harness.ts";

@@ -10,7 +10,7 @@ import {
   type Origin,
 } from "../../../src/store/model/model.ts";
 import { exactRules, firstRules, newestRules } from "../../../src/store/model/rules.ts";
-import { Random } from "../../sim/random.ts";
+import { Random } from "../../simulation/core/random.ts";
 import { extent } from "../../support/extent.ts";
 import { TestStore, tinyIndex } from "./harness.ts";
 import { bytes, increment, put, remove, txn } from "./requests.ts";

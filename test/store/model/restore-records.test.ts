@@ -2,7 +2,7 @@
 
 import { expect, test } from "vitest";
 import { adding, digestOf, hasPrefix, type RecordMarks, recordsIn } from "../../../src/store/model/restore-records.ts";
-import { Random } from "../../sim/random.ts";
+import { Random } from "../../simulation/core/random.ts";
 
 const bytes = (text: string): Uint8Array => new TextEncoder().encode(text);
 

@@ -2,7 +2,7 @@
 
 import { expect, test } from "vitest";
 import { digestShapes, readAllShapes } from "../../../src/support/sql/digest-tables.ts";
-import { Random } from "../../sim/random.ts";
+import { Random } from "../../simulation/core/random.ts";
 import { NodeSql } from "../node-sql.ts";
 
 const padded = (count: number): string => String(count).padStart(7, "0");

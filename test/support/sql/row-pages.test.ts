@@ -6,7 +6,7 @@ import { readRowsPage } from "../../../src/node/tables/row-pages.ts";
 import { listTables } from "../../../src/node/tables/shown-tables.ts";
 import type { Sql } from "../../../src/support/sql/sql.ts";
 import { cellText } from "../../../src/tools/shared/table-text.ts";
-import { Random } from "../../sim/random.ts";
+import { Random } from "../../simulation/core/random.ts";
 import { drawTable, exactly, pick, quote, relatedTables, virtualTables } from "../drawn-tables.ts";
 import { seeds } from "../extent.ts";
 import { NodeSql } from "../node-sql.ts";

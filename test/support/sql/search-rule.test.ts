@@ -11,7 +11,7 @@ import type { Sql } from "../../../src/support/sql/sql.ts";
 import { readStatements } from "../../../src/support/sql/statement.ts";
 import { ClassNode, TestClass, write } from "../../classes/class-node.ts";
 import { bySnapshot } from "../../classes/copies.ts";
-import { Random } from "../../sim/random.ts";
+import { Random } from "../../simulation/core/random.ts";
 import { extent } from "../extent.ts";
 import { drawIndexingProgram, drawPostWrite, postSearches } from "../indexing-programs.ts";
 import { NodeSql } from "../node-sql.ts";

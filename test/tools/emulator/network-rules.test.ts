@@ -8,7 +8,7 @@ import {
   roundTripMs,
   transferMs,
 } from "../../../src/tools/emulator/network/rules.ts";
-import { Random } from "../../sim/random.ts";
+import { Random } from "../../simulation/core/random.ts";
 
 function percentiles(drawOne: (draw: () => number) => number): (share: number) => number {
   const random = new Random(1);

@@ -6,7 +6,7 @@ import { brokenRules } from "../../../src/tools/lab/engine/broken-rules.ts";
 import { replayFile } from "../../../src/tools/lab/engine/scenario-file.ts";
 import { startOf } from "../../../src/tools/lab/run/plan.ts";
 import { Run } from "../../../src/tools/lab/run/run.ts";
-import { mutants } from "../../sim/mutants.ts";
+import { mutants } from "../../simulation/core/mutants.ts";
 import { damages, stepOf, stories } from "./stories.ts";
 
 const files = readStoryFiles();

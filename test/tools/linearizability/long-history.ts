@@ -1,6 +1,6 @@
 /** Generates long histories of many clients and an atomic store, to test the checker. */
 
-import { Random } from "../../sim/random.ts";
+import { Random } from "../../simulation/core/random.ts";
 import type { Operation } from "../../../src/tools/linearizability/history.ts";
 import type { KeyValueAnswer, KeyValueCall } from "../../../src/tools/linearizability/key-value-call.ts";
 

@@ -1,6 +1,6 @@
 /** Draws the programs that a wrapped class runs: turns, with a wait between each two. */
 
-import type { Random } from "../../../sim/random.ts";
+import type { Random } from "../../../simulation/core/random.ts";
 
 /**
  * The library does not see the end of `unseen`. `sync` is followed by a way out that it does not know. `other` ends within the turn

@@ -1,7 +1,7 @@
 /** One run of programs that wait: random calls through faults, and then the faults that chance rarely times well. */
 
-import { type Listener, TraceHash } from "../../../system/trace-hash.ts";
-import type { StoredObject } from "../../../system/object.ts";
+import { type Listener, TraceHash } from "../../../simulation/system/trace-hash.ts";
+import type { StoredObject } from "../../../simulation/system/object.ts";
 import type { RunResult } from "../run.ts";
 import { drawProgram, type Program, reading, writing } from "./program.ts";
 import { Scene } from "./scene.ts";

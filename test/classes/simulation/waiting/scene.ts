@@ -1,10 +1,10 @@
 /** One wrapped object with its callers, whose nodes are observed after each event. */
 
 import { type Replica, replicate } from "../../../../src/index.ts";
-import { Random } from "../../../sim/random.ts";
-import type { StoredObject } from "../../../system/object.ts";
-import type { Timeline } from "../../../system/timeline.ts";
-import type { TraceHash } from "../../../system/trace-hash.ts";
+import { Random } from "../../../simulation/core/random.ts";
+import type { StoredObject } from "../../../simulation/system/object.ts";
+import type { Timeline } from "../../../simulation/system/timeline.ts";
+import type { TraceHash } from "../../../simulation/system/trace-hash.ts";
 import { Application, nodes } from "../application.ts";
 import { History } from "./history.ts";
 import type { Program } from "./program.ts";

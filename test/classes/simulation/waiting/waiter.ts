@@ -1,7 +1,7 @@
 /** A plain class that runs programs, and reports each turn to a history that no fault can reach. */
 
 import { outsideRuns } from "../../../../src/classes/sandbox/late-code.ts";
-import type { Timeline } from "../../../system/timeline.ts";
+import type { Timeline } from "../../../simulation/system/timeline.ts";
 import { serviceUrl } from "../generated.ts";
 import { type History, markOf } from "./history.ts";
 import { type Program, type Step, writing } from "./program.ts";

@@ -1,6 +1,6 @@
 /** Draws the crossings of a class's boundary: a kind of reference, its way out, its place within the value, and its use. */
 
-import type { Random } from "../../../sim/random.ts";
+import type { Random } from "../../../simulation/core/random.ts";
 import type { Place } from "../../../support/places.ts";
 
 const targets = ["target", "proxiedTarget", "targetNamedLikeAStub", "stubOfTarget", "duplicate", "webStub"] as const;

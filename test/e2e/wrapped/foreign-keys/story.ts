@@ -5,7 +5,7 @@
  * turn, and `OFF` ends one.
  */
 
-import type { Random } from "../../../sim/random.ts";
+import type { Random } from "../../../simulation/core/random.ts";
 
 export const tables = `CREATE TABLE IF NOT EXISTS users (id INTEGER PRIMARY KEY AUTOINCREMENT, name);
   CREATE TABLE IF NOT EXISTS posts (user REFERENCES users ON DELETE CASCADE)`;

@@ -1,6 +1,6 @@
 /** Draws uses of the platform's members, by the names that its types give them. */
 
-import type { Random } from "../../../sim/random.ts";
+import type { Random } from "../../../simulation/core/random.ts";
 
 export interface Use {
   readonly kind: "use";

@@ -5,7 +5,7 @@
  * at the start of its call, or of a lock. A transaction that fails beside other branches uses only its handle, as the manual demands.
  */
 
-import type { Random } from "../../../sim/random.ts";
+import type { Random } from "../../../simulation/core/random.ts";
 import { distantMs, drawStatement, drawUse, type Use, use } from "./members.ts";
 
 export type Part =

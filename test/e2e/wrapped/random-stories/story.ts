@@ -1,6 +1,6 @@
 /** Draws the steps in the life of a room. */
 
-import { Random } from "../../../sim/random.ts";
+import { Random } from "../../../simulation/core/random.ts";
 import { distantMs } from "./members.ts";
 import { type Code, drawRace } from "./race.ts";
 

@@ -10,7 +10,7 @@ import { platformError } from "../../../../src/tools/emulator/network/rules.ts";
 import { maxBatchBytes } from "../../../../src/node/protocol/batch.ts";
 import { type BundledCall, decodeBundle, encodeBundledAnswer } from "../../../../src/node/protocol/bundle.ts";
 import { internalHeader, internalPath, type CallOutcome } from "../../../../src/node/protocol/calls.ts";
-import { Random } from "../../../sim/random.ts";
+import { Random } from "../../../simulation/core/random.ts";
 import type { FakeGroup } from "../../fake-group.ts";
 import { FakeNamespace } from "../../fake-namespace.ts";
 import { type Call, exceptStatus, faults } from "../../faults.ts";

@@ -5,7 +5,7 @@ import { afterEach, beforeEach, expect, test, vi } from "vitest";
 import { ClusterClient } from "../../../../src/group/client/cluster-client.ts";
 import { ApiError } from "../../../../src/group/base/errors.ts";
 import { FakeNamespace } from "../../../group/fake-namespace.ts";
-import { Random } from "../../../sim/random.ts";
+import { Random } from "../../../simulation/core/random.ts";
 import { BackupClient, type Json } from "../backup-client.ts";
 import { FakeBucket } from "../fake-bucket.ts";
 

@@ -1,7 +1,7 @@
 /** Sends the same random calls to etcd and to this store, and compares the responses. */
 
 import { type EtcdCall, CallSource } from "./random-calls.ts";
-import { Random } from "../../../sim/random.ts";
+import { Random } from "../../../simulation/core/random.ts";
 import { EtcdApp } from "../etcd-app.ts";
 import { planStream, socketAt, type StreamPlan, streamOf, summaryOf } from "./streams.ts";
 import { type Ask, type WatchCall, watched } from "./watches.ts";

@@ -1,6 +1,6 @@
 /** Draws calls of etcd's API that often meet: few keys, few leases, and revisions around the present one. */
 
-import type { Random } from "../../../sim/random.ts";
+import type { Random } from "../../../simulation/core/random.ts";
 import type { WatchCall } from "./watches.ts";
 
 type Json = Record<string, unknown>;

@@ -1,6 +1,6 @@
 /** Runs a stream with many watches, a revision in fragments and a progress request, and sums up what a client makes of it. */
 
-import type { Random } from "../../../sim/random.ts";
+import type { Random } from "../../../simulation/core/random.ts";
 import { type EtcdApp, LineReader } from "../etcd-app.ts";
 import type { Ask } from "./watches.ts";
 

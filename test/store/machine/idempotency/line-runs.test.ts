@@ -4,7 +4,7 @@ import { expect, test } from "vitest";
 import { idempotencyWindowMs, repetitionWindowMs } from "../../../../src/store/model/limits.ts";
 import { type Command, type CommandResult, fingerprintBytes } from "../../../../src/store/model/model.ts";
 import { lineRunRules, liveRules, newestRules } from "../../../../src/store/model/rules.ts";
-import { Random } from "../../../sim/random.ts";
+import { Random } from "../../../simulation/core/random.ts";
 import { seeds } from "../../../support/extent.ts";
 import { TestStore } from "../harness.ts";
 import { increment, put, range, txn } from "../requests.ts";

@@ -7,7 +7,7 @@ import { encodeCommand } from "../../../../src/store/model/command-codec.ts";
 import type { Command, CommandBody, CommandResult, LeaseId } from "../../../../src/store/model/model.ts";
 import type { Query, RenewedLease } from "../../../../src/store/model/query-model.ts";
 import { leanRules, writtenRules } from "../../../../src/store/model/rules.ts";
-import { Random } from "../../../sim/random.ts";
+import { Random } from "../../../simulation/core/random.ts";
 import { seeds } from "../../../support/extent.ts";
 import { TestStore, tinyIndex } from "../harness.ts";
 import { bytes, increment, put, remove, txn } from "../requests.ts";

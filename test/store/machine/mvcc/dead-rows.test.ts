@@ -8,7 +8,7 @@ import { leanRules, writtenRules } from "../../../../src/store/model/rules.ts";
 import { TableCut } from "../../../../src/support/sql/table-cut.ts";
 import { readShape } from "../../../../src/support/sql/table-shape.ts";
 import { dayMs } from "../../../../src/support/time/time.ts";
-import { Random } from "../../../sim/random.ts";
+import { Random } from "../../../simulation/core/random.ts";
 import { seeds } from "../../../support/extent.ts";
 import { countRows } from "../../../support/row-meter.ts";
 import { tablesWith } from "../../../support/stored-text.ts";

@@ -4,7 +4,7 @@ import { expect, test } from "vitest";
 import type { StoreOptions } from "../../../../src/store/machine/machine.ts";
 import { type CommandResult, fingerprintBytes } from "../../../../src/store/model/model.ts";
 import { insertRows } from "../../../../src/support/sql/insert-rows.ts";
-import { Random } from "../../../sim/random.ts";
+import { Random } from "../../../simulation/core/random.ts";
 import { extent } from "../../../support/extent.ts";
 import { TestStore } from "../harness.ts";
 import { RandomLog } from "../random-log.ts";

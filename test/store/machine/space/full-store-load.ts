@@ -8,7 +8,7 @@ import {
   type Operation,
   type PutOperation,
 } from "../../../../src/store/model/model.ts";
-import type { Random } from "../../../sim/random.ts";
+import type { Random } from "../../../simulation/core/random.ts";
 import { put, range, remove, txn } from "../requests.ts";
 
 const kinds = [

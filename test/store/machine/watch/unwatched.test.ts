@@ -4,7 +4,7 @@ import { expect, test } from "vitest";
 import { encodeCommand } from "../../../../src/store/model/command-codec.ts";
 import type { KeyValueMachine } from "../../../../src/store/machine/machine.ts";
 import type { CommandBody } from "../../../../src/store/model/model.ts";
-import { Random } from "../../../sim/random.ts";
+import { Random } from "../../../simulation/core/random.ts";
 import { TestStore, tinyIndex } from "../harness.ts";
 import { bytes, put, remove, txn, watchOf } from "../requests.ts";
 import { Reader } from "./watching.ts";

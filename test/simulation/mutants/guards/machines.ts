@@ -1,0 +1,46 @@
+/** The rules that keep the calls, exports and restores of a user's state machine right. */
+
+import type { Guard } from "../guard-mutants.ts";
+
+const [group, calls, given] = [
+  "group/client/machine-calls",
+  "machines/calls/export-calls",
+  "node/protocol/given-bytes",
+];
+const unlisted = "group/administration/unlisted";
+const [restores, numbers] = ["world/machines/restores", "world/machines/numbers"];
+const [brake, timers] = ["node/turn/timer-brake", "world/machines/timers"];
+const oracle = ["world/machines/oracle", "seed"] as const;
+
+export const guards: Readonly<Record<string, Guard>> = {
+  "command shares the caller's buffer": [given, "return new Uint8Array(given);", "return given;", ...oracle],
+  "result ends with its call": [group, "target.timeoutMs + keptLongerMs", "target.timeoutMs", ...oracle],
+  "export lacks acknowledged writes": [calls, " && log.appliedIndex >= minIndex", "", ...oracle],
+  "late restore among other members": [calls, " || !isAlone", "", ...oracle],
+  "restore forgets the rules": [calls, "keepRules(described.rules)", "keepRules(0)", ...oracle],
+  "restore promotes learners": [calls, 'promoting ? "voter" : member.role', '"voter"', ...oracle],
+  "repeated restore loses writes": [calls, "restored.awaitsMembers === true", "false", restores, "its repetition"],
+  "finished restore is never repeated": [
+    "node/node-lifecycle",
+    "noteReturnedMembers(memberships, configuration);",
+    "",
+    restores,
+    "restores anew",
+  ],
+  "second restore drops learners": [calls, "isJoint(raft.configuration)", "false", restores, "at once"],
+  "timer without writes has no brake": [brake, "Math.min(overdueMs, maxPauseMs)", "0", timers, "changes nothing"],
+  "long work is slowed": [brake, "this.watch.rowsWritten() === this.rowsBefore", "true", timers, "long work"],
+  "brake holds the next timer": [brake, "timerMs !== this.timerMs || ", "", timers, "changes nothing"],
+  "slow part ends an export": ["machines/caller/export", "opened?.remind()", "undefined", restores, "five minutes"],
+  "download continues in another file": [
+    "group/backups/export-bucket",
+    "rest?.etag === etag",
+    "rest",
+    restores,
+    "continued",
+  ],
+  "restore lowers the index": [calls, "described.index ?? 0", "0", numbers, "clocks"],
+  "creation lowers the index": [unlisted, "Math.max(...indexes)", "0", numbers, "clocks"],
+  "creations disagree": ["node/node-tables", "return decided.startMs;", "return startMs;", numbers, "at once"],
+  "creation of 0.9.0 is not continued": [unlisted, "startMsOf(living[0].groupId)", "Date.now()", numbers, "has begun"],
+};

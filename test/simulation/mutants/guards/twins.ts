@@ -1,0 +1,35 @@
+/** Ways in which a wrapped class has differed from a plain object, and which the random stories of twins must find. */
+
+import type { Guard } from "../guard-mutants.ts";
+
+const stories = ["e2e/wrapped/random-stories", "newest date"] as const;
+const oldest = ["e2e/wrapped/random-stories", "oldest"] as const;
+
+export const folder = "classes";
+
+export const guards: Readonly<Record<string, Guard>> = {
+  "listener reaches the next instance": ["class-host", "life && ownContext(ctx, life)", "life && ctx", ...stories],
+  "deposed leader returns its result": [
+    "wrapped/life",
+    "make: () => resolve(), refuse }",
+    "make: () => resolve(), refuse, isUpload: true }",
+    ...stories,
+  ],
+  "handle outlives a transaction that threw": [
+    "wrapped/transaction-handle",
+    "transaction.ending === null",
+    '(transaction.ending ?? "threw") === "threw"',
+    ...stories,
+  ],
+  "transaction runs during a lock": [
+    "wrapped/critical-sections",
+    "return hasEnded ? [] : this.queueOf(this.open.at(-1))",
+    "return hasEnded ? [] : this.transactions.length === 0 && this.waiting[0] instanceof Transaction ? this.waiting : this.queueOf(this.open.at(-1))",
+    ...stories,
+  ],
+  "deleteAll ignores the flags": ["machine/erasure", "if (deleteAllDeletesAlarm)", "if (true)", ...oldest],
+  "upload loses its length": ["codec/http", "cf, body, length: source?.length", "cf, body, length: null", ...stories],
+  "gzip is compressed twice": ["codec/http", "if (isEncoded(response as Response))", "if (false)", ...stories],
+  "buffers are refused": ["codec/body", "chunk instanceof ArrayBuffer", "false", ...stories],
+  "signal is ignored": ["caller/wrapped-fetch", 'signal.addEventListener("abort", listener)', "void 0", ...stories],
+};
