@@ -62,7 +62,13 @@ export default defineConfig({
           // Modules are loaded once for all files, which halves the time. What a test patches it puts back.
           isolate: false,
           include: ["test/**/*.test.ts"],
-          exclude: ["test/workerd/**", "test/e2e/**", "test/miniflare/**", ...simulated, ...(isQuick ? slow : [])],
+          exclude: [
+            "test/runtime/workerd/**",
+            "test/runtime/e2e/**",
+            "test/runtime/miniflare/**",
+            ...simulated,
+            ...(isQuick ? slow : []),
+          ],
           ...native,
           setupFiles: [
             ...native.setupFiles,
@@ -96,7 +102,7 @@ export default defineConfig({
         plugins: [
           cloudflareTest({
             // The shipped Worker, with nodes that obey faults.
-            main: "./test/workerd/worker.ts",
+            main: "./test/runtime/workerd/worker.ts",
             wrangler: { configPath: "./wrangler.toml" },
             miniflare: {
               d1Databases: ["D1"],
@@ -135,9 +141,9 @@ export default defineConfig({
           name: "workerd",
           // One workerd serves many files: its start takes longer than most of them.
           isolate: false,
-          include: ["test/workerd/**/*.test.ts"],
+          include: ["test/runtime/workerd/**/*.test.ts"],
           // Otherwise the first test that calls an object would load the Worker, within its own time limit.
-          setupFiles: ["test/workerd/held-logs.ts", "test/workerd/load-worker.ts"],
+          setupFiles: ["test/runtime/workerd/held-logs.ts", "test/runtime/workerd/load-worker.ts"],
           // workerd does not see this process's environment.
           env: {
             DEBUG: "durable-raft",
@@ -159,7 +165,7 @@ export default defineConfig({
           env: { GOGC: "500" },
           // Miniflare and Wrangler take seconds to load.
           isolate: false,
-          include: ["test/e2e/**/*.test.ts", "test/miniflare/**/*.test.ts"],
+          include: ["test/runtime/e2e/**/*.test.ts", "test/runtime/miniflare/**/*.test.ts"],
           ...native,
           // A bound for what hangs, not for what is slow on a busy machine.
           testTimeout: 300_000,

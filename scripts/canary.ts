@@ -33,7 +33,7 @@ const { values, positionals } = parseArgs({
 if (values.help) console.log(usage);
 else {
   const runtime = values.autogates ? {} : { MINIFLARE_WORKERD_PATH: install(values.workerd) };
-  const chosen = positionals.length > 0 ? positionals : ["test/workerd/", waysOut];
+  const chosen = positionals.length > 0 ? positionals : ["test/runtime/workerd/", waysOut];
   const total = addTallies(
     ...(values.autogates ? [] : [await runTests(chosen, runtime)]),
     await runTests([...gateTests, waysOut], { ...runtime, WORKERD_ALL_AUTOGATES: "1" }),

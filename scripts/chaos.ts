@@ -3,12 +3,12 @@
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { onOrphaned } from "../src/tools/local/npm-parent.ts";
-import { statuses } from "../test/chaos/http.ts";
-import type { Happened, Nemesis } from "../test/chaos/nemesis.ts";
-import { mutants } from "../test/chaos/mutants.ts";
-import { type ChaosOptions, chaosUsage, parseChaosOptions } from "../test/chaos/options.ts";
-import { ChaosRun } from "../test/chaos/run.ts";
-import type { Verdict } from "../test/chaos/verdict.ts";
+import { statuses } from "../test/runtime/chaos/http.ts";
+import type { Happened, Nemesis } from "../test/runtime/chaos/nemesis.ts";
+import { mutants } from "../test/runtime/chaos/mutants.ts";
+import { type ChaosOptions, chaosUsage, parseChaosOptions } from "../test/runtime/chaos/options.ts";
+import { ChaosRun } from "../test/runtime/chaos/run.ts";
+import type { Verdict } from "../test/runtime/chaos/verdict.ts";
 import { formatTally } from "./lib/tally.ts";
 
 /** Time beyond the requested one (plus half of it) to start, heal, read all keys and check. */

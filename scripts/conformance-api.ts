@@ -9,9 +9,9 @@ import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { parseArgs } from "node:util";
-import { record, type Recorded, replay } from "../test/simulation/conformance/api-replay.ts";
-import { apiRequests } from "../test/simulation/conformance/api-requests.ts";
-import type { Variables } from "../test/simulation/conformance/expectation.ts";
+import { record, type Recorded, replay } from "../test/runtime/conformance/api-replay.ts";
+import { apiRequests } from "../test/runtime/conformance/api-requests.ts";
+import type { Variables } from "../test/runtime/conformance/expectation.ts";
 import { hint, isInstalled, startEtcd } from "../test/store/etcd/compare/etcd-server.ts";
 import { projectPath } from "./lib/deployment.ts";
 import { startLocalCluster } from "./lib/local-cluster.ts";
@@ -19,7 +19,7 @@ import { useNextFormats } from "./lib/next-formats.ts";
 import { formatTally } from "./lib/tally.ts";
 
 /** The first line has etcd's version, and each further line one response. */
-const file = join(projectPath, "test/simulation/conformance/etcd-responses.ndjson");
+const file = join(projectPath, "test/runtime/conformance/etcd-responses.ndjson");
 const options = { record: { type: "boolean" }, next: { type: "boolean" } } as const;
 const { values, positionals } = parseArgs({ options, allowPositionals: true });
 

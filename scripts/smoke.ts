@@ -15,11 +15,11 @@ import {
   checkLeaders,
   checkOnce,
   checkReadBack,
-} from "../test/smoke/checks.ts";
-import { readDataSet } from "../test/smoke/data-set.ts";
-import { longestGaps, median } from "../test/smoke/gaps.ts";
-import { Leaderships } from "../test/smoke/leaderships.ts";
-import { type LoadResult, runLoad } from "../test/smoke/load.ts";
+} from "../test/runtime/smoke/checks.ts";
+import { readDataSet } from "../test/runtime/smoke/data-set.ts";
+import { longestGaps, median } from "../test/runtime/smoke/gaps.ts";
+import { Leaderships } from "../test/runtime/smoke/leaderships.ts";
+import { type LoadResult, runLoad } from "../test/runtime/smoke/load.ts";
 
 const concurrency = 16;
 const targetGapMs = 500;
@@ -34,7 +34,7 @@ async function run(): Promise<Check[]> {
   const cluster = await startLocalCluster({
     statePath,
     isCalm: true,
-    entry: "test/support/worker.ts",
+    entry: "test/runtime/workers/worker.ts",
     onLog: (line) => leaderships.see(line),
   });
   try {

@@ -34,7 +34,7 @@ process.exitCode = total.failed === 0 ? 0 : 1;
 /** vitest.config.ts names the folders of unit tests that this leaves out. */
 async function runQuick(): Promise<Tally> {
   process.env["DURABLE_RAFT_TESTS"] = "quick";
-  const tallies = await Promise.all([runLane({ unit: cores }), runTests(["--project=e2e", "test/miniflare/"])]);
+  const tallies = await Promise.all([runLane({ unit: cores }), runTests(["--project=e2e", "test/runtime/miniflare/"])]);
   console.log("The slow folders were left out. npm test -- --all runs all of them, as CI does.");
   return addTallies(...tallies);
 }

@@ -3,7 +3,7 @@
 import { createApp } from "../../src/deployment/app.ts";
 import type { Env } from "../../src/support/settings/env.ts";
 import { KeyValueNode as ShippedNode } from "../../src/store/node.ts";
-import { deliver, deliveryPath, nodeOf } from "../../test/chaos/routed-namespace.ts";
+import { deliver, deliveryPath, nodeOf } from "../../test/runtime/chaos/routed-namespace.ts";
 
 interface ProcessEnv extends Env {
   /** The node of this process. That of the Worker has none. */

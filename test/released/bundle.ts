@@ -12,7 +12,7 @@ import { bundleWorker, stopBundler } from "../../src/tools/local/bundle.ts";
 export async function bundleReleased(commit: string, folder: string): Promise<string> {
   const releasePath = unpack(commit, folder);
   const entryPath = join(folder, `${commit}-process.js`);
-  const processPath = resolve(import.meta.dirname, "../chaos/process-worker.ts");
+  const processPath = resolve(import.meta.dirname, "../runtime/chaos/process-worker.ts");
   writeFileSync(
     entryPath,
     `import app, { KeyValueNode as ReleasedNode } from ${JSON.stringify(releasePath)};

@@ -3,7 +3,7 @@
  *
  * Cloudflare updates the runtime under running Workers, so any of this can change without notice. It is therefore
  * collected here, and correctness must never depend on it. A use may only gain speed or the length of a stream, and its
- * comment says what a change would cost. `test/workerd/observed.test.ts` tests those uses, and `raftctl check` probes
+ * comment says what a change would cost. `test/runtime/workerd/observed.test.ts` tests those uses, and `raftctl check` probes
  * the ones that gain speed in a deployment. The module also reads the compatibility flags that the library has to
  * follow.
  */

@@ -1,4 +1,4 @@
-/** Tests the driver without unstorage, which test/e2e/client/adapters.test.ts adds. */
+/** Tests the driver without unstorage, which test/runtime/e2e/client/adapters.test.ts adds. */
 
 import { beforeEach, expect, test, vi } from "vitest";
 import { bindingUrl } from "../../../src/client/transport/http.ts";

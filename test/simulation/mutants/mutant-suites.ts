@@ -57,7 +57,7 @@ export const suites: Readonly<Record<string, (isFree: boolean) => Promise<Suite>
   },
 
   async chaos() {
-    const { mutants } = await import("../../chaos/mutants.ts");
+    const { mutants } = await import("../../runtime/chaos/mutants.ts");
     const named = Object.keys(mutants).map((name) => ({ name }));
     return { searches: searchesOf(named, [], (one, limits) => findMutant(one, (seed) => runChaos(one, seed), limits)) };
   },

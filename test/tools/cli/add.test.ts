@@ -1,4 +1,4 @@
-/** Tests what `raftctl add` does to projects as people save them. `test/e2e/projects/added-store.test.ts` runs the results. */
+/** Tests what `raftctl add` does to projects as people save them. `test/runtime/e2e/projects/added-store.test.ts` runs the results. */
 
 import { mkdtempSync, readFileSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
