@@ -5,12 +5,12 @@ import { join } from "node:path";
 import { pathToFileURL } from "node:url";
 import { cloudflareTest } from "@cloudflare/vitest-plugin";
 import { defineConfig } from "vitest/config";
-import { newProjectVariables } from "./test/support/new-project.ts";
+import { newProjectVariables } from "./test/harness/new-project.ts";
 
 /** Tests of whole deployments, for which all globals of Node.js are replaced. */
 const simulated = [
   "test/simulation/fuzz/fuzz.test.ts",
-  "test/released/**/*.test.ts",
+  "test/releases/**/*.test.ts",
   "test/classes/simulation/**/*.test.ts",
   "test/simulation/system/**/*.test.ts",
   "test/simulation/world/**/*.test.ts",
@@ -29,10 +29,10 @@ const isQuick = process.env["DURABLE_RAFT_TESTS"] === "quick";
 const native = {
   environment: "node",
   experimental: { viteModuleRunner: false, nodeLoader: false },
-  setupFiles: ["test/support/processor-time.ts"],
+  setupFiles: ["test/harness/processor-time.ts"],
   execArgv: [
     "--import",
-    pathToFileURL(join(import.meta.dirname, "test/support/workerd-modules.ts")).href,
+    pathToFileURL(join(import.meta.dirname, "test/harness/workerd-modules.ts")).href,
     // All cores are busy, so the collector's threads only add work. Fewer collections in one thread save an eighth of the time.
     "--min-semi-space-size=64",
     "--max-semi-space-size=64",
@@ -72,10 +72,10 @@ export default defineConfig({
           ...native,
           setupFiles: [
             ...native.setupFiles,
-            "test/support/seed-properties.ts",
-            "test/support/fresh-budget.ts",
-            "test/support/signal-listeners.ts",
-            "test/support/left-timers.ts",
+            "test/harness/seed-properties.ts",
+            "test/harness/fresh-budget.ts",
+            "test/harness/signal-listeners.ts",
+            "test/harness/left-timers.ts",
           ],
           // A bound for what hangs, not for what is slow on a busy machine.
           testTimeout: 300_000,
@@ -90,7 +90,7 @@ export default defineConfig({
           isolate: false,
           include: simulated,
           ...native,
-          setupFiles: [...native.setupFiles, "test/support/left-timers.ts"],
+          setupFiles: [...native.setupFiles, "test/harness/left-timers.ts"],
           // These tests check virtual time. An interrupted one would leave it installed for the others, so this only ends what hangs.
           testTimeout: 600_000,
           hookTimeout: 600_000,

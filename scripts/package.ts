@@ -10,7 +10,7 @@ import { mkdtempSync, readFileSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join, resolve } from "node:path";
 import { parseArgs } from "node:util";
-import { type Block, exampleHost, patternOf, readBlocks, readExamples, runExample } from "../test/support/examples.ts";
+import { type Block, exampleHost, patternOf, readBlocks, readExamples, runExample } from "../test/harness/examples.ts";
 import { projectPath } from "./lib/deployment.ts";
 import { formatTally } from "./lib/tally.ts";
 import { tryCf } from "./package/cf.ts";

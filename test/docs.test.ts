@@ -3,8 +3,8 @@
 import { existsSync, readFileSync } from "node:fs";
 import { dirname, posix, resolve } from "node:path";
 import { describe, expect, test } from "vitest";
-import { pages, readBlocks, readExamples, withoutBlocks } from "./support/examples.ts";
-import { projectPath, readTree } from "./support/source-tree.ts";
+import { pages, readBlocks, readExamples, withoutBlocks } from "./harness/examples.ts";
+import { projectPath, readTree } from "./harness/source-tree.ts";
 
 const tree = readTree();
 const textOf = (wanted: string): string => tree.find(({ path }) => path === wanted)?.text ?? "";

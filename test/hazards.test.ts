@@ -1,7 +1,7 @@
 /** Tests that the table of known hazards names exactly the tests that cover them. */
 
 import { describe, expect, test } from "vitest";
-import { readTree } from "./support/source-tree.ts";
+import { readTree } from "./harness/source-tree.ts";
 import { leaseMutants } from "./simulation/core/lease-mutants.ts";
 import { memberMutants } from "./simulation/core/member-mutants.ts";
 import { mutants } from "./simulation/core/mutants.ts";

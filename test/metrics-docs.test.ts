@@ -5,7 +5,7 @@ import { deploymentMetrics } from "../src/deployment/health/metrics.ts";
 import type { Survey } from "../src/deployment/health/survey.ts";
 import { type MetricsSource, NodeMetrics } from "../src/node/metrics/node-metrics.ts";
 import { TestNode } from "./raft/test-node.ts";
-import { readTree } from "./support/source-tree.ts";
+import { readTree } from "./harness/source-tree.ts";
 
 const tree = readTree();
 const namesIn = (text: string, pattern: RegExp): string[] =>

@@ -5,7 +5,7 @@ import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join, resolve } from "node:path";
 import { afterAll, beforeAll, expect, test } from "vitest";
-import { projectPath, readTree } from "./support/source-tree.ts";
+import { projectPath, readTree } from "./harness/source-tree.ts";
 
 const forbidden = [
   "Date.now()",

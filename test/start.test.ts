@@ -7,7 +7,7 @@ import { compileFunction } from "node:vm";
 import { build } from "esbuild";
 import { expect, test, vi } from "vitest";
 import { createApp } from "../src/deployment/app.ts";
-import { projectPath } from "./support/source-tree.ts";
+import { projectPath } from "./harness/source-tree.ts";
 
 const whole = 'export * from "durable-raft"; export * from "durable-raft/client";';
 

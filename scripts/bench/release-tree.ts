@@ -3,7 +3,7 @@
 import { execFileSync } from "node:child_process";
 import { cpSync, globSync, readFileSync, symlinkSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { projectPath } from "../../test/support/source-tree.ts";
+import { projectPath } from "../../test/harness/source-tree.ts";
 import { followMoves, readSource, type Source } from "./moved-imports.ts";
 
 /** The meter includes three modules of the product: the platform's prices, its distances and the rules of its network. */

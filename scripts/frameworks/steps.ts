@@ -6,7 +6,7 @@ import { existsSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { connect } from "../../src/client/index.ts";
-import { readBlocks } from "../../test/support/examples.ts";
+import { readBlocks } from "../../test/harness/examples.ts";
 import type { Project } from "../package/project.ts";
 import { filesOf, type Framework, outputFolders } from "./projects.ts";
 

@@ -1,6 +1,6 @@
 /** The steps that all projects share which get the store by `raftctl add`. */
 
-import { readBlocks } from "../../test/support/examples.ts";
+import { readBlocks } from "../../test/harness/examples.ts";
 import { projectPath } from "../lib/deployment.ts";
 import type { Project } from "./project.ts";
 import { type Check, expectText } from "./templates.ts";

@@ -1,6 +1,6 @@
 /** Does what docs/start/existing-project.md shows for a project like that of `cf init`, without Wrangler or esbuild. */
 
-import { readBlocks } from "../../test/support/examples.ts";
+import { readBlocks } from "../../test/harness/examples.ts";
 import { addStore, checkVisit, manifestWith } from "./added.ts";
 import type { Project } from "./project.ts";
 import type { Check } from "./templates.ts";

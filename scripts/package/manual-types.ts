@@ -2,8 +2,8 @@
 
 import { cpSync } from "node:fs";
 import { join } from "node:path";
-import { clientPrograms, pages, readBlocks } from "../../test/support/examples.ts";
-import { recipeModules } from "../../test/support/recipes.ts";
+import { clientPrograms, pages, readBlocks } from "../../test/harness/examples.ts";
+import { recipeModules } from "../../test/harness/recipes.ts";
 import { projectPath } from "../lib/deployment.ts";
 import type { Project } from "./project.ts";
 

@@ -16,7 +16,7 @@ import { thrownText } from "../../src/classes/base/thrown-text.ts";
 import type { FreeSpace } from "../../src/node/contract/preparation.ts";
 import type { Sql } from "../../src/support/sql/sql.ts";
 import type { CommittedCommand } from "../../src/node/state-machine.ts";
-import { NodeSql } from "../support/node-sql.ts";
+import { NodeSql } from "../harness/node-sql.ts";
 
 /** A class under test, without the Durable Object around it. */
 export abstract class TestClass {

@@ -4,7 +4,7 @@ import { expect, test } from "vitest";
 import { encodeArguments, encodeResult } from "../../src/classes/codec/call-codec.ts";
 import { tryEffect } from "../../src/classes/effects/effect-maker.ts";
 import { decodeValue, encodeForPut } from "../../src/classes/codec/values.ts";
-import { useBudget } from "../support/use-budget.ts";
+import { useBudget } from "../harness/use-budget.ts";
 import { ClassNode, TestClass, write } from "./class-node.ts";
 
 const text = "x".repeat(100_000);

@@ -2,7 +2,7 @@
 
 import { expect, test } from "vitest";
 import { RunLock } from "../../src/classes/sandbox/run-lock.ts";
-import { useBudget } from "../support/use-budget.ts";
+import { useBudget } from "../harness/use-budget.ts";
 import { ClassNode, TestClass, write } from "./class-node.ts";
 
 function nextEvent(): Promise<boolean> {

@@ -12,8 +12,8 @@ import { connectOptions } from "../../src/client/transport/connect-options.ts";
 import { fakeBucket } from "../store/backup/fake-bucket.ts";
 import { FakeNamespace } from "../group/fake-namespace.ts";
 import { TestWorker } from "../group/test-worker.ts";
-import { loadClient, previousRelease } from "../released/nodes.ts";
-import { unknownNames } from "../support/unknown-names.ts";
+import { loadClient, previousRelease } from "../releases/nodes.ts";
+import { unknownNames } from "../harness/unknown-names.ts";
 import { allDoors, callMethod, type Door, type Options, optionsWith } from "./option-samples.ts";
 
 beforeEach(() => void vi.spyOn(console, "log").mockReturnValue());

@@ -4,7 +4,7 @@ import { gzipSync } from "node:zlib";
 import { build } from "esbuild";
 import { expect, test } from "vitest";
 import * as client from "../../src/client/index.ts";
-import { projectPath } from "../support/source-tree.ts";
+import { projectPath } from "../harness/source-tree.ts";
 
 /** Bundlers drop what a page does not use: the administration, and the functions for a Worker. */
 const names = Object.keys(client).filter((name) => !["RaftAdmin", "kvNamespace", "watchResponse"].includes(name));

@@ -8,7 +8,7 @@ import { lastError } from "../../src/group/routing/refusals.ts";
 import { leaderError } from "../../src/group/routing/retry-loop.ts";
 import { statusOf } from "../../src/store/etcd/status.ts";
 import { internalPath, type RefusalCode } from "../../src/node/protocol/calls.ts";
-import { readTree } from "../support/source-tree.ts";
+import { readTree } from "../harness/source-tree.ts";
 import { term } from "../../src/store/model/terms.ts";
 import { withRemedy } from "../../src/group/base/advice.ts";
 import { errorOf, messageOf, RaftError } from "../../src/client/base/errors.ts";

@@ -30,8 +30,8 @@ import { memberRecord } from "../../src/node/protocol/membership.ts";
 import { encodeVoterAnswer } from "../../src/node/protocol/quorum-read.ts";
 import { packageVersion } from "../../src/node/protocol/version.ts";
 import { withoutCredit } from "../node/streams/without-credit.ts";
-import { NodeSql } from "../support/node-sql.ts";
-import { content } from "../support/store-content.ts";
+import { NodeSql } from "../harness/node-sql.ts";
+import { content } from "../harness/store-content.ts";
 import { type Call, type Fault, faults, positionHeaders, refusalText } from "./faults.ts";
 
 interface FakeNode {

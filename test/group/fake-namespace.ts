@@ -3,7 +3,7 @@
 import { type Env, regions, systemGroup } from "../../src/support/settings/env.ts";
 import { defaultGroup, groupTarget, type Target } from "../../src/group/base/target.ts";
 import { internalOrigin, internalPath } from "../../src/node/protocol/calls.ts";
-import { newProjectVariables } from "../support/new-project.ts";
+import { newProjectVariables } from "../harness/new-project.ts";
 import { FakeGroup } from "./fake-group.ts";
 import type { Call } from "./faults.ts";
 

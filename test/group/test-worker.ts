@@ -4,7 +4,7 @@ import { createApp } from "../../src/deployment/app.ts";
 import type { Env } from "../../src/support/settings/env.ts";
 import type { FakeGroup } from "./fake-group.ts";
 import { FakeNamespace } from "./fake-namespace.ts";
-import { asRequest } from "../support/wait-order.ts";
+import { asRequest } from "../harness/wait-order.ts";
 
 export class TestWorker {
   readonly nodes: FakeNamespace;

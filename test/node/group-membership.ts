@@ -3,7 +3,7 @@
 import { GroupMembership, type GroupMembershipHost } from "../../src/node/membership/group-membership.ts";
 import { MembershipStorage, type Retirement } from "../../src/node/membership/membership-storage.ts";
 import type { StoredNode } from "../../src/node/storage/storage.ts";
-import { NodeSql } from "../support/node-sql.ts";
+import { NodeSql } from "../harness/node-sql.ts";
 
 /** The reported ends of memberships. */
 export const retirements: Retirement[] = [];

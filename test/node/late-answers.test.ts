@@ -11,7 +11,7 @@ import { PeerCalls } from "../../src/node/transport/peer-calls.ts";
 import { SqlNodeStorage } from "../../src/node/storage/sql-storage.ts";
 import type { StoredNode } from "../../src/node/storage/storage.ts";
 import { simpleConfiguration } from "../../src/raft/configuration.ts";
-import { NodeSql } from "../support/node-sql.ts";
+import { NodeSql } from "../harness/node-sql.ts";
 
 const first = simpleConfiguration(["n1", "n2", "n3"]);
 

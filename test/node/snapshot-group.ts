@@ -14,7 +14,7 @@ import { defaultOptions } from "../../src/raft/options.ts";
 import type { Sql } from "../../src/support/sql/sql.ts";
 import type { StateMachine } from "../../src/node/state-machine.ts";
 import { MemoryBudget } from "../../src/support/memory/memory.ts";
-import { NodeSql } from "../support/node-sql.ts";
+import { NodeSql } from "../harness/node-sql.ts";
 import { proposeOne } from "./propose-one.ts";
 import { unlimitedCapacity } from "./unlimited-capacity.ts";
 import { encode, WordList } from "./word-list.ts";

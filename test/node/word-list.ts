@@ -4,7 +4,7 @@ import { SqlNodeStorage } from "../../src/node/storage/sql-storage.ts";
 import type { Sql } from "../../src/support/sql/sql.ts";
 import type { CommittedCommand, StateMachine } from "../../src/node/state-machine.ts";
 import type { Configuration } from "../../src/raft/configuration.ts";
-import { NodeSql } from "../support/node-sql.ts";
+import { NodeSql } from "../harness/node-sql.ts";
 
 /** The database of a node, which survives restarts. */
 export class Disk {

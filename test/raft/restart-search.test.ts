@@ -4,7 +4,7 @@ import { expect, test } from "vitest";
 import { isVoter, members } from "../../src/raft/configuration.ts";
 import { voteResult } from "../../src/raft/quorum.ts";
 import { Random } from "../simulation/core/random.ts";
-import { isLong } from "../support/extent.ts";
+import { isLong } from "../harness/extent.ts";
 import { Cluster } from "./cluster.ts";
 import type { TestNode } from "./test-node.ts";
 

@@ -8,7 +8,7 @@ import { findBrokenLinks } from "../../scripts/site/broken-links.ts";
 import { definedNames } from "../../scripts/site/defined-names.ts";
 import { homePageOf, sidebarOf } from "../../scripts/site/navigation.ts";
 import { collectPages } from "../../scripts/site/pages.ts";
-import { projectPath } from "../support/source-tree.ts";
+import { projectPath } from "../harness/source-tree.ts";
 
 function folderWith(files: Readonly<Record<string, string>>): string {
   const folder = mkdtempSync(join(tmpdir(), "durable-raft-site-"));

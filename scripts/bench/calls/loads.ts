@@ -3,7 +3,7 @@
 import { execFile } from "node:child_process";
 import { join } from "node:path";
 import { promisify } from "node:util";
-import { findModule } from "../../../test/support/source-tree.ts";
+import { findModule } from "../../../test/harness/source-tree.ts";
 import type { Kind, MeteredWorker } from "./metered-worker.ts";
 
 export interface Load {

@@ -6,7 +6,7 @@ import type { Attempt } from "../../../src/classes/effects/attempts.ts";
 import type { DueEffect } from "../../../src/classes/effects/effect-table.ts";
 import type { EffectQueue } from "../../../src/classes/effects/effects.ts";
 import { isolate, memoryLimitBytes } from "../../../src/support/memory/memory.ts";
-import { patience } from "../../support/patience.ts";
+import { patience } from "../../harness/patience.ts";
 
 /** Effects by their numbers, in the order of their targets, and the calls that wait for an answer. */
 class World implements EffectQueue {

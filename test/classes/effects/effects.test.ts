@@ -13,7 +13,7 @@ import type { EffectQueue } from "../../../src/classes/effects/effects.ts";
 import { Runner } from "../../../src/classes/base/steps.ts";
 import { encodeValue } from "../../../src/classes/codec/values.ts";
 import { ClassNode, TestClass, write } from "../class-node.ts";
-import { patience } from "../../support/patience.ts";
+import { patience } from "../../harness/patience.ts";
 
 const minuteMs = 60_000;
 const hourMs = 60 * minuteMs;

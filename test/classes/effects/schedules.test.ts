@@ -4,7 +4,7 @@ import { expect, test, vi } from "vitest";
 import { alarmMethod } from "../../../src/classes/effects/schedules.ts";
 import { ClassNode, TestClass, write } from "../class-node.ts";
 import { Random } from "../../simulation/core/random.ts";
-import { patience } from "../../support/patience.ts";
+import { patience } from "../../harness/patience.ts";
 
 /** Writes down what runs, and when. */
 class Diary extends TestClass {

@@ -4,7 +4,7 @@ import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { callIdBytes, decodeResult, encodeWrite } from "../../../src/classes/codec/call-codec.ts";
 import { StorageFailure } from "../../../src/classes/base/replicated-class.ts";
-import { NodeSql } from "../../support/node-sql.ts";
+import { NodeSql } from "../../harness/node-sql.ts";
 import { ClassNode, TestClass, write } from "../class-node.ts";
 
 /** A shop's stock with what ordinary classes do: it draws names, reads the time, and throws. */

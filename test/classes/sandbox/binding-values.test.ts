@@ -2,7 +2,7 @@
 
 import { expect, test } from "vitest";
 import { asOfNow, replaceWithin } from "../../../src/classes/sandbox/binding-values.ts";
-import { type Place, places, putAt, takeFrom } from "../../support/places.ts";
+import { type Place, places, putAt, takeFrom } from "../../harness/places.ts";
 
 // The gate replaces a function as a whole, and then walks its fields. The end-to-end test of the ways out covers those.
 const all = (Object.keys(places) as Place[]).filter((place) => place !== "functionField");

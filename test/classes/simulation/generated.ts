@@ -3,7 +3,7 @@
 import type { EffectResult, FetchAnswer } from "../../../src/classes/effects/effect.ts";
 import { Replicated } from "../../../src/classes/replicated.ts";
 import type { Sql } from "../../../src/support/sql/sql.ts";
-import { NodeSql } from "../../support/node-sql.ts";
+import { NodeSql } from "../../harness/node-sql.ts";
 import { ordinarySchema } from "../ordinary-sql.ts";
 import { type Program, type Table, tables } from "./program.ts";
 

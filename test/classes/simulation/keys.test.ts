@@ -5,9 +5,9 @@ import { ApiError } from "../../../src/group/base/errors.ts";
 import { type Replica, replicas } from "../../../src/classes/caller/replicas.ts";
 import { replicate } from "../../../src/classes/replicate.ts";
 import { Replicated } from "../../../src/classes/replicated.ts";
-import { loadReplicated, previousRelease } from "../../released/nodes.ts";
+import { loadReplicated, previousRelease } from "../../releases/nodes.ts";
 import { Random } from "../../simulation/core/random.ts";
-import { seeds } from "../../support/extent.ts";
+import { seeds } from "../../harness/extent.ts";
 import { TraceHash } from "../../simulation/system/trace-hash.ts";
 import { Application, nodes } from "./application.ts";
 

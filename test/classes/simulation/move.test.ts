@@ -8,7 +8,7 @@ import { Replicated } from "../../../src/classes/replicated.ts";
 import { moveTables } from "../../../src/classes/transfer/move.ts";
 import { hasMoved } from "../../../src/classes/transfer/moved-object.ts";
 import { Random } from "../../simulation/core/random.ts";
-import { NodeSql } from "../../support/node-sql.ts";
+import { NodeSql } from "../../harness/node-sql.ts";
 import { TraceHash } from "../../simulation/system/trace-hash.ts";
 import { Application, nodes } from "./application.ts";
 import { Watcher } from "./watcher.ts";

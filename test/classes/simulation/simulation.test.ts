@@ -1,7 +1,7 @@
 /** Tests generated replicated objects through faults, against a model in one thread. */
 
 import { expect, test } from "vitest";
-import { extent } from "../../support/extent.ts";
+import { extent } from "../../harness/extent.ts";
 import { findMutant, seedsAfterShift } from "../../simulation/mutants/mutant-runner.ts";
 import { sampledMutants } from "./all-mutants.ts";
 import { mutantSeeds } from "./mutant-seeds.ts";

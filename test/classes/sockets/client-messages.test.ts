@@ -4,7 +4,7 @@ import { expect, onTestFinished, test, vi } from "vitest";
 import { encodeResult, type WriteCall } from "../../../src/classes/codec/call-codec.ts";
 import { ClientCalls } from "../../../src/classes/sockets/client-messages.ts";
 import { type Live, Viewer } from "../../../src/classes/sockets/live.ts";
-import { useBudget } from "../../support/use-budget.ts";
+import { useBudget } from "../../harness/use-budget.ts";
 
 const request = { id: "a", key: "k", data: "null", topics: [], shown: null, state: null, after: null };
 

@@ -5,7 +5,7 @@ import { expect, test } from "vitest";
 import type { Target } from "../../../src/group/base/target.ts";
 import { connectTo } from "../../../src/classes/sockets/connect.ts";
 import { Messages } from "../../../src/classes/sockets/messages.ts";
-import { NodeSql } from "../../support/node-sql.ts";
+import { NodeSql } from "../../harness/node-sql.ts";
 import { ClassNode, TestClass, write } from "../class-node.ts";
 
 const hourMs = 3_600_000;

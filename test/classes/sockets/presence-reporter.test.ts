@@ -7,7 +7,7 @@ import type { LiveRequest } from "../../../src/classes/sockets/live-request.ts";
 import { Messages } from "../../../src/classes/sockets/messages.ts";
 import type { CommandContext } from "../../../src/classes/base/parts.ts";
 import { type Attendance, encodeAttendance, PresentConnections } from "../../../src/classes/sockets/presence.ts";
-import { NodeSql } from "../../support/node-sql.ts";
+import { NodeSql } from "../../harness/node-sql.ts";
 
 /** A node whose reports take effect at once, and whose time passes as the test says. */
 class TestNode implements Attended {

@@ -10,7 +10,7 @@ import {
   encodeAttendance,
   PresentConnections,
 } from "../../../src/classes/sockets/presence.ts";
-import { NodeSql } from "../../support/node-sql.ts";
+import { NodeSql } from "../../harness/node-sql.ts";
 
 let messages: Messages;
 let presence: PresentConnections;

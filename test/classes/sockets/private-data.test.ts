@@ -13,7 +13,7 @@ import {
   presencesOf,
   PresentConnections,
 } from "../../../src/classes/sockets/presence.ts";
-import { NodeSql } from "../../support/node-sql.ts";
+import { NodeSql } from "../../harness/node-sql.ts";
 
 const secret = "for onMessage alone";
 const common = { key: "key", topics: ["room"], state: null, after: null };

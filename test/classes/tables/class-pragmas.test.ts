@@ -3,7 +3,7 @@
 import { expect, test } from "vitest";
 import { readStatements } from "../../../src/support/sql/statement.ts";
 import { Random } from "../../simulation/core/random.ts";
-import { NodeSql } from "../../support/node-sql.ts";
+import { NodeSql } from "../../harness/node-sql.ts";
 import { ClassNode, TestClass, write } from "../class-node.ts";
 import { exactRows } from "../copies.ts";
 

@@ -8,8 +8,8 @@ import { readWatchedSchema } from "../../../src/classes/tables/watched-schema.ts
 import { exportRanges } from "../../../src/classes/transfer/table-export.ts";
 import type { Sql } from "../../../src/support/sql/sql.ts";
 import { Random } from "../../simulation/core/random.ts";
-import { extent } from "../../support/extent.ts";
-import { NodeSql } from "../../support/node-sql.ts";
+import { extent } from "../../harness/extent.ts";
+import { NodeSql } from "../../harness/node-sql.ts";
 import { ClassNode, TestClass, write } from "../class-node.ts";
 import { bySnapshot, exactRows } from "../copies.ts";
 import { drawStatement, ordinarySchema } from "../ordinary-sql.ts";

@@ -5,7 +5,7 @@ import { TableCopy } from "../../../src/classes/transfer/table-copy.ts";
 import { importMethod } from "../../../src/classes/transfer/table-import.ts";
 import type { Sql } from "../../../src/support/sql/sql.ts";
 import { Random } from "../../simulation/core/random.ts";
-import { NodeSql } from "../../support/node-sql.ts";
+import { NodeSql } from "../../harness/node-sql.ts";
 import { ClassNode, TestClass, write } from "../class-node.ts";
 import { bySnapshot } from "../copies.ts";
 import { drawSearchWrite, searchMigrations, searchQueries, searchSchema } from "../search-sql.ts";

@@ -2,7 +2,7 @@
 
 import { expect, test } from "vitest";
 import { StoredValues } from "../../../src/classes/tables/stored-values.ts";
-import { NodeSql } from "../../support/node-sql.ts";
+import { NodeSql } from "../../harness/node-sql.ts";
 
 test.each([false, true])("a list sees the changes ahead of it (reverse: %s)", (reverse) => {
   const values = new StoredValues(new NodeSql());

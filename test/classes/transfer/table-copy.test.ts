@@ -18,7 +18,7 @@ import { RowCapture } from "../../../src/classes/tables/row-capture.ts";
 import { decodeValue, encodeValue } from "../../../src/classes/codec/values.ts";
 import type { Sql } from "../../../src/support/sql/sql.ts";
 import { Random } from "../../simulation/core/random.ts";
-import { NodeSql } from "../../support/node-sql.ts";
+import { NodeSql } from "../../harness/node-sql.ts";
 import { ClassNode, TestClass, write } from "../class-node.ts";
 import { exactRows } from "../copies.ts";
 import { drawStatement, ordinarySchema } from "../ordinary-sql.ts";

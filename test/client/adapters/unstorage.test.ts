@@ -5,7 +5,7 @@ import { bindingUrl } from "../../../src/client/transport/http.ts";
 import { connect, type Fetch } from "../../../src/client/index.ts";
 import { type RaftDriver, type RaftDriverOptions, raftDriver } from "../../../src/client/adapters/unstorage.ts";
 import { TestWorker } from "../../group/test-worker.ts";
-import { patience } from "../../support/patience.ts";
+import { patience } from "../../harness/patience.ts";
 
 let worker: TestWorker;
 const send: Fetch = (input, init) => worker.send(init.method ?? "GET", input, init);

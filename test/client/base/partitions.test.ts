@@ -7,7 +7,7 @@ import { expect, test, vi } from "vitest";
 import * as client from "../../../src/client/index.ts";
 import { connect } from "../../../src/client/index.ts";
 import { partitionIndex } from "../../../src/client/base/partitions.ts";
-import { projectPath } from "../../support/source-tree.ts";
+import { projectPath } from "../../harness/source-tree.ts";
 import { allDoors } from "../option-samples.ts";
 
 test("the test vectors of the manual hold, for zlib too", () => {

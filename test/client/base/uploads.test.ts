@@ -2,7 +2,7 @@
 
 import { expect, test } from "vitest";
 import { connect, type Fetch, type Transaction } from "../../../src/client/index.ts";
-import { elsewhere } from "../../support/elsewhere.ts";
+import { elsewhere } from "../../harness/elsewhere.ts";
 import { TestWorker } from "../../group/test-worker.ts";
 
 const mebibyte = 2 ** 20;

@@ -10,7 +10,7 @@ import { KeySchema, type StandardSchema } from "../../../src/client/collections/
 import { updatedJson } from "../../../src/client/collections/collection-update.ts";
 import { hasCode } from "../../../src/client/base/errors.ts";
 import { draftOf, valueText } from "../../../src/client/transactions/drafts.ts";
-import { isLong } from "../../support/extent.ts";
+import { isLong } from "../../harness/extent.ts";
 
 /* oxlint-disable typescript/no-explicit-any, typescript/no-unsafe-argument, typescript/no-unsafe-assignment, typescript/no-unsafe-call, typescript/no-unsafe-member-access, typescript/no-unsafe-return -- The changes edit values of many schemas, and their stored JSON. */
 /* oxlint-disable vitest/expect-expect -- The properties assert in `expectLaw`. */

@@ -3,7 +3,7 @@
 import * as fc from "fast-check";
 import { expect, test, vi } from "vitest";
 import { connect, type Fetch, type RaftClient } from "../../../src/client/index.ts";
-import { elsewhere } from "../../support/elsewhere.ts";
+import { elsewhere } from "../../harness/elsewhere.ts";
 import { fetch as send, inFastTime, later } from "../transactions/fast-time.ts";
 
 /** The open watch of a holder would keep the fake clock at the real pace. */

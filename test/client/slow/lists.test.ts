@@ -11,9 +11,9 @@ import {
   watchResponse,
 } from "../../../src/client/index.ts";
 import { TestClient } from "../../store/http/client.ts";
-import { elsewhere } from "../../support/elsewhere.ts";
-import { collect } from "../../support/collect.ts";
-import { extent } from "../../support/extent.ts";
+import { elsewhere } from "../../harness/elsewhere.ts";
+import { collect } from "../../harness/collect.ts";
+import { extent } from "../../harness/extent.ts";
 
 function newClient(urls: URL[] = []): RaftClient {
   const worker = new TestClient();

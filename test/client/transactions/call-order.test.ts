@@ -5,7 +5,7 @@ import { expect, test } from "vitest";
 import { z } from "zod";
 import { type ClientEntry, connect, type Fetch, type Transaction } from "../../../src/client/index.ts";
 import { TestWorker } from "../../group/test-worker.ts";
-import { isLong } from "../../support/extent.ts";
+import { isLong } from "../../harness/extent.ts";
 
 const worker = new TestWorker();
 const fetch: Fetch = (input, init) => worker.send(init.method ?? "GET", input, init);

@@ -5,9 +5,9 @@ import * as fc from "fast-check";
 import { expect, test, vi } from "vitest";
 import { z } from "zod";
 import { connect, key, type RaftClient, type Transaction } from "../../../src/client/index.ts";
-import { elsewhere } from "../../support/elsewhere.ts";
-import { isLong } from "../../support/extent.ts";
-import { withoutAsyncStorage } from "../../support/without-async-storage.ts";
+import { elsewhere } from "../../harness/elsewhere.ts";
+import { isLong } from "../../harness/extent.ts";
+import { withoutAsyncStorage } from "../../harness/without-async-storage.ts";
 import { fetch, inFastTime, later } from "./fast-time.ts";
 
 const [raft, other] = [connect("http://localhost:8787", { fetch }), connect("http://localhost:8787", { fetch })];

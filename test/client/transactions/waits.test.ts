@@ -4,8 +4,8 @@ import * as fc from "fast-check";
 import { afterEach, expect, test, vi } from "vitest";
 import { z } from "zod";
 import { connect, type Fetch, type RaftError, skip, type Transaction } from "../../../src/client/index.ts";
-import { elsewhere } from "../../support/elsewhere.ts";
-import { isLong } from "../../support/extent.ts";
+import { elsewhere } from "../../harness/elsewhere.ts";
+import { isLong } from "../../harness/extent.ts";
 import { fetch, inFastTime, later, nextTurn } from "./fast-time.ts";
 
 const raft = connect("http://localhost:8787", { fetch });

@@ -4,7 +4,7 @@ import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { connect, type Fetch, type RaftClient } from "../../../src/client/index.ts";
 import { TestWorker } from "../../group/test-worker.ts";
-import { isLong } from "../../support/extent.ts";
+import { isLong } from "../../harness/extent.ts";
 
 const worker = new TestWorker();
 const send: Fetch = (input, init) => worker.send(init.method ?? "GET", input, init);

@@ -5,7 +5,7 @@ import { join } from "node:path";
 import { expect, test } from "vitest";
 import { consolePolicy, labPath } from "../../../src/deployment/admin-routes/console.ts";
 import { TestWorker } from "../../group/test-worker.ts";
-import { projectPath } from "../../support/source-tree.ts";
+import { projectPath } from "../../harness/source-tree.ts";
 
 test("the page finds its script behind a proxy that removes a prefix", async () => {
   const html = readFileSync(join(projectPath, "src/tools/console/index.html"), "utf8");

@@ -5,7 +5,7 @@ import { isOneTooMany, maySearch, shareOfSearch } from "../../../src/group/routi
 import type { NodeCall } from "../../../src/group/routing/transport/node-call.ts";
 import { internalPath } from "../../../src/node/protocol/calls.ts";
 import { memberRecord } from "../../../src/node/protocol/membership.ts";
-import { useBudget } from "../../support/use-budget.ts";
+import { useBudget } from "../../harness/use-budget.ts";
 
 test.each([internalPath.status, memberRecord.path])("open calls of %s stop searches, then such calls", (path) => {
   useBudget();

@@ -7,7 +7,7 @@ import { MachineStart } from "../../../src/machines/snapshot/machine-start.ts";
 import type { Sql } from "../../../src/support/sql/sql.ts";
 import type { StateMachine } from "../../../src/node/state-machine.ts";
 import { Random } from "../../simulation/core/random.ts";
-import { NodeSql } from "../../support/node-sql.ts";
+import { NodeSql } from "../../harness/node-sql.ts";
 
 type Step = readonly [text: string, ...values: string[]];
 

@@ -6,7 +6,7 @@ import { MachineGuard } from "../../../src/machines/guard/machine-guard.ts";
 import type { StateMachine } from "../../../src/node/state-machine.ts";
 import type { Sql } from "../../../src/support/sql/sql.ts";
 import { Random } from "../../simulation/core/random.ts";
-import { NodeSql } from "../../support/node-sql.ts";
+import { NodeSql } from "../../harness/node-sql.ts";
 
 const [encoder, decoder] = [new TextEncoder(), new TextDecoder()];
 const commandOf = (text: string) => ({ index: 1, term: 1, timeMs: 0, command: encoder.encode(text) });

@@ -10,8 +10,8 @@ import { keptResultsTable } from "../../../src/support/sql/own-names.ts";
 import { readSchema } from "../../../src/support/sql/table-shape.ts";
 import type { Sql } from "../../../src/support/sql/sql.ts";
 import type { StateMachine } from "../../../src/node/state-machine.ts";
-import { extent } from "../../support/extent.ts";
-import { NodeSql } from "../../support/node-sql.ts";
+import { extent } from "../../harness/extent.ts";
+import { NodeSql } from "../../harness/node-sql.ts";
 
 const snapshot = { index: 7, term: 2, timeMs: 1000, configuration: simpleConfiguration(["n1", "n2"]) };
 const plain = "CREATE TABLE IF NOT EXISTS t (id INTEGER PRIMARY KEY, v UNIQUE)";

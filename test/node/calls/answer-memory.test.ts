@@ -3,8 +3,8 @@
 import { afterEach, beforeEach, expect, test, vi } from "vitest";
 import { resultParts } from "../../../src/node/base/answers.ts";
 import { internalHeader, largeAnswerBytes } from "../../../src/node/protocol/calls.ts";
-import { patience } from "../../support/patience.ts";
-import { useBudget } from "../../support/use-budget.ts";
+import { patience } from "../../harness/patience.ts";
+import { useBudget } from "../../harness/use-budget.ts";
 
 beforeEach(() => void vi.stubGlobal("IdentityTransformStream", TransformStream));
 afterEach(() => void vi.unstubAllGlobals());

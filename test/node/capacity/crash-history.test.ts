@@ -6,7 +6,7 @@ import { DefinedSnapshots } from "../../../src/node/snapshot/defined-snapshots.t
 import { SqlNodeStorage } from "../../../src/node/storage/sql-storage.ts";
 import { simpleConfiguration } from "../../../src/raft/configuration.ts";
 import type { StoredLog } from "../../../src/raft/log.ts";
-import { NodeSql } from "../../support/node-sql.ts";
+import { NodeSql } from "../../harness/node-sql.ts";
 
 test("pauses grow with each failure in a row, up to five minutes, and begin anew after a calm time", () => {
   const crashes = new CrashHistory();

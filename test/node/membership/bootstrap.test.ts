@@ -6,7 +6,7 @@ import { MembershipStorage } from "../../../src/node/membership/membership-stora
 import type { JoinRequest } from "../../../src/node/protocol/membership.ts";
 import { simpleConfiguration } from "../../../src/raft/configuration.ts";
 import { SqlNodeStorage } from "../../../src/node/storage/sql-storage.ts";
-import { NodeSql } from "../../support/node-sql.ts";
+import { NodeSql } from "../../harness/node-sql.ts";
 
 const three = simpleConfiguration(["n1", "n2", "n3"]);
 describe("a node that is asked to join", () => {

@@ -9,7 +9,7 @@ import { MembershipStorage } from "../../../src/node/membership/membership-stora
 import type { StoredNode } from "../../../src/node/storage/storage.ts";
 import { type Configuration, simpleConfiguration } from "../../../src/raft/configuration.ts";
 import type { Message } from "../../../src/raft/message.ts";
-import { NodeSql } from "../../support/node-sql.ts";
+import { NodeSql } from "../../harness/node-sql.ts";
 
 const three = simpleConfiguration(["n1", "n2", "n3"]);
 const withAttributes = (configuration: Configuration, id: string, storageId: string): Configuration => ({

@@ -4,7 +4,7 @@ import { expect, test } from "vitest";
 import { MembershipStorage } from "../../../src/node/membership/membership-storage.ts";
 import { RecoveryNotices } from "../../../src/node/membership/recovery-notices.ts";
 import type { CallAnswer } from "../../../src/node/transport/transport.ts";
-import { NodeSql } from "../../support/node-sql.ts";
+import { NodeSql } from "../../harness/node-sql.ts";
 
 const settled = (): Promise<void> => new Promise((resolve) => void setTimeout(resolve, 0));
 

@@ -2,7 +2,7 @@
 
 import { expect, onTestFinished, test, vi } from "vitest";
 import { MonitorStore } from "../../../src/node/metrics/monitor-store.ts";
-import { NodeSql } from "../../support/node-sql.ts";
+import { NodeSql } from "../../harness/node-sql.ts";
 
 test("the notes of all groups are listed without parsing any", () => {
   const store = new MonitorStore(new NodeSql());

@@ -20,7 +20,7 @@ import { FullStoreLoad, type Given, times } from "../../store/machine/space/full
 import { RandomLog } from "../../store/machine/random-log.ts";
 import { put, range, remove, txn } from "../../store/machine/requests.ts";
 import { Random } from "../../simulation/core/random.ts";
-import { extent } from "../../support/extent.ts";
+import { extent } from "../../harness/extent.ts";
 import { membershipOf } from "../group-membership.ts";
 import { options, threeVoters } from "../host.ts";
 import { plainTimers } from "../manual-timers.ts";

@@ -9,8 +9,8 @@ import { ForeignPageError, maxUnsavedPages } from "../../../src/node/snapshot/sn
 import { SqlSnapshots } from "../../../src/node/snapshot/sql-snapshots.ts";
 import { simpleConfiguration } from "../../../src/raft/configuration.ts";
 import type { Snapshot } from "../../../src/raft/message.ts";
-import { extent } from "../../support/extent.ts";
-import { NodeSql } from "../../support/node-sql.ts";
+import { extent } from "../../harness/extent.ts";
+import { NodeSql } from "../../harness/node-sql.ts";
 
 const snapshot: Snapshot = { index: 7, term: 2, timeMs: 1000, configuration: simpleConfiguration(["n1", "n2"]) };
 

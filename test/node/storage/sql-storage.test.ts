@@ -2,7 +2,7 @@
 
 import { describe, expect, test } from "vitest";
 import { SqlNodeStorage } from "../../../src/node/storage/sql-storage.ts";
-import { NodeSql } from "../../support/node-sql.ts";
+import { NodeSql } from "../../harness/node-sql.ts";
 import { describeNodeStorage } from "../node-storage.ts";
 import { configuration, entriesFrom, identity, save } from "../storage-model.ts";
 

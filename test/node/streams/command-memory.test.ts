@@ -5,7 +5,7 @@ import type { Node } from "../../../src/node/node.ts";
 import { CommandStream } from "../../../src/node/streams/command-stream.ts";
 import type { MessageReader } from "../../../src/node/protocol/stream.ts";
 import { maxCommandBytes } from "../../../src/support/memory/memory.ts";
-import { useBudget } from "../../support/use-budget.ts";
+import { useBudget } from "../../harness/use-budget.ts";
 
 const mebibyte = 1024 * 1024;
 const messageBytes = 2048;

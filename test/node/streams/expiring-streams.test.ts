@@ -7,7 +7,7 @@ import { Pacer } from "../../../src/node/streams/pacer.ts";
 import { SocketConnection } from "../../../src/node/streams/socket-connection.ts";
 import { SocketDrain } from "../../../src/node/streams/socket-drain.ts";
 import { withoutCredit } from "./without-credit.ts";
-import { patience } from "../../support/patience.ts";
+import { patience } from "../../harness/patience.ts";
 
 const endsAtMs = 1_800_000_000_000;
 

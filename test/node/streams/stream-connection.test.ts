@@ -8,7 +8,7 @@ import { withoutCredit } from "./without-credit.ts";
 import { congestedBytes, UnreadBytes } from "../../../src/node/streams/unread-bytes.ts";
 import { MemoryBudget } from "../../../src/support/memory/memory.ts";
 import { PartsReader } from "../../../src/support/bytes/parts.ts";
-import { patience } from "../../support/patience.ts";
+import { patience } from "../../harness/patience.ts";
 
 const clock: PacerClock = {
   nowMs: () => performance.now(),

@@ -9,7 +9,7 @@ import { SqlSnapshots } from "../../../src/node/snapshot/sql-snapshots.ts";
 import { maxOutOfTouchMs, maxSubscriptions, type Connection } from "../../../src/node/turn/subscriptions.ts";
 import { simpleConfiguration } from "../../../src/raft/configuration.ts";
 import type { Heartbeat, Message } from "../../../src/raft/message.ts";
-import { NumberMachine, type NumbersRequest, numbersRequest } from "../../support/number-machine.ts";
+import { NumberMachine, type NumbersRequest, numbersRequest } from "../../harness/number-machine.ts";
 import { options, settled, threeVoters } from "../host.ts";
 import { unlimitedCapacity } from "../unlimited-capacity.ts";
 import { Disk, WordList } from "../word-list.ts";

@@ -4,8 +4,8 @@ import { beforeEach, describe, expect, test } from "vitest";
 import type { Sink } from "../../../src/node/contract/streams.ts";
 import type { StateMachine } from "../../../src/node/state-machine.ts";
 import { type Connection, Subscriptions } from "../../../src/node/turn/subscriptions.ts";
-import { NodeSql } from "../../support/node-sql.ts";
-import { NumberMachine, type NumbersRequest, numbersRequest } from "../../support/number-machine.ts";
+import { NodeSql } from "../../harness/node-sql.ts";
+import { NumberMachine, type NumbersRequest, numbersRequest } from "../../harness/number-machine.ts";
 
 /** A connection that records its messages. */
 class TestOutlet implements Connection {

@@ -2,9 +2,9 @@
 
 import { setTimeout as sleep } from "node:timers/promises";
 import { connect } from "../../../src/client/index.ts";
-import type { Connection } from "../../calls/caller.ts";
-import { checkWorkload, compete, type Workload } from "../../calls/workload.ts";
-import { type WorkloadKind, workloadKinds } from "../../calls/workloads.ts";
+import type { Connection } from "../../harness/workloads/caller.ts";
+import { checkWorkload, compete, type Workload } from "../../harness/workloads/workload.ts";
+import { type WorkloadKind, workloadKinds } from "../../harness/workloads/workloads.ts";
 import { Random } from "../../simulation/core/random.ts";
 import { Breach } from "../../simulation/system/breach.ts";
 import { note } from "./http.ts";

@@ -6,7 +6,7 @@ import { afterEach, beforeEach, expect, test } from "vitest";
 import { type LinkRule, Network } from "./network.ts";
 import { deliveryPath } from "./routed-namespace.ts";
 import { Random } from "../../simulation/core/random.ts";
-import { patience } from "../../support/patience.ts";
+import { patience } from "../../harness/patience.ts";
 
 let calls: { readonly path: string; readonly group: string; readonly body: string }[] = [];
 let goOn: (text: string) => void = () => {};

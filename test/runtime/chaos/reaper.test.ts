@@ -4,8 +4,8 @@ import { spawn, spawnSync } from "node:child_process";
 import { existsSync } from "node:fs";
 import { createInterface } from "node:readline";
 import { expect, test } from "vitest";
-import { projectPath } from "../../support/source-tree.ts";
-import { patience } from "../../support/patience.ts";
+import { projectPath } from "../../harness/source-tree.ts";
+import { patience } from "../../harness/patience.ts";
 
 /** Starts process groups, pauses one, releases another, and prints their ids. */
 const script = `

@@ -3,7 +3,7 @@
 import { type ChildProcess, execFileSync, spawn } from "node:child_process";
 import { vi } from "vitest";
 import { patience } from "./patience.ts";
-import { projectPath } from "../../support/source-tree.ts";
+import { projectPath } from "../../harness/source-tree.ts";
 
 export class StartProcess {
   output = "";

@@ -5,7 +5,7 @@ import { ClusterClient, type MessageStream } from "../../../src/group/client/clu
 import { ApiError } from "../../../src/group/base/errors.ts";
 import type { Target } from "../../../src/group/base/target.ts";
 import type { NodeStatus } from "../../../src/node/protocol/calls.ts";
-import { numbersRequest } from "../../support/number-machine.ts";
+import { numbersRequest } from "../../harness/number-machine.ts";
 import { faults } from "./faults.ts";
 import { NumberGroup } from "./number-node.ts";
 import { bytes, eventually, text } from "./test-group.ts";

@@ -5,7 +5,7 @@ import { expect, test } from "vitest";
 import type { Raft } from "../../../src/store/binding/entrypoint.ts";
 import type { BindingProps } from "../../../src/store/binding/session.ts";
 import { connect, RaftAdmin, RaftError } from "../../../src/client/index.ts";
-import { transcript, useClient } from "../../support/client-scenario.ts";
+import { transcript, useClient } from "../../harness/client-scenario.ts";
 
 const binding = Reflect.get(exports, "Raft") as LoopbackForExport<typeof Raft>;
 const withProps = (props: BindingProps): Service<typeof Raft> => binding({ props });

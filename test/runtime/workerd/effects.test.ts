@@ -6,7 +6,7 @@ import { afterEach, expect, test, vi } from "vitest";
 import { replicas } from "../../../src/classes/caller/replicas.ts";
 import type { Cart } from "./cart.ts";
 import type { Shop } from "./shop.ts";
-import { patience } from "../../support/patience.ts";
+import { patience } from "../../harness/patience.ts";
 import { reset } from "../../../src/tools/local/plugin-reset.ts";
 
 const { CART, SHOP } = env as unknown as {

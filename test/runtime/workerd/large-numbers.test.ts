@@ -9,7 +9,7 @@ import { connect } from "../../../src/client/index.ts";
 import type { Env } from "../../../src/support/settings/env.ts";
 import { internalPath } from "../../../src/node/protocol/calls.ts";
 import { recoveryConfirmation } from "../../../src/node/protocol/membership.ts";
-import { EventReader } from "../../support/event-reader.ts";
+import { EventReader } from "../../harness/event-reader.ts";
 import { bytes, TestGroup } from "./test-group.ts";
 import { reset } from "../../../src/tools/local/plugin-reset.ts";
 

@@ -2,7 +2,7 @@
 
 import { afterEach, expect, onTestFinished, test, vi } from "vitest";
 import { decompress } from "../../../src/store/http/body/decompress.ts";
-import { useBudget } from "../../support/use-budget.ts";
+import { useBudget } from "../../harness/use-budget.ts";
 import { ApiClient } from "./api-client.ts";
 import { TestGroup } from "./test-group.ts";
 import { TestSocket } from "./test-socket.ts";

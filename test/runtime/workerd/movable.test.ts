@@ -13,7 +13,7 @@ import { concatenate } from "../../../src/support/bytes/records.ts";
 import { decodeExport, encodeFrames } from "../../../src/classes/transfer/export-format.ts";
 import { nextCopy, sendPages } from "../../../src/classes/transfer/page-calls.ts";
 import { pageOf } from "../../../src/classes/transfer/table-pages.ts";
-import { patience } from "../../support/patience.ts";
+import { patience } from "../../harness/patience.ts";
 import { conditions, Notes, type OldNotes, type PortedNotes, textsIn, WrappedNotes } from "./movable-objects.ts";
 import { reset } from "../../../src/tools/local/plugin-reset.ts";
 

@@ -5,7 +5,7 @@ import type { Env } from "../../../src/support/settings/env.ts";
 import type { Sql } from "../../../src/support/sql/sql.ts";
 import type { StateMachine } from "../../../src/node/state-machine.ts";
 import { ReplicatedObject } from "../../../src/machines/replicated-object.ts";
-import { NumberMachine } from "../../support/number-machine.ts";
+import { NumberMachine } from "../../harness/number-machine.ts";
 import { runScript, type Script } from "./drawn-sql.ts";
 import { faultyNetwork } from "./faulty-node.ts";
 import { faults } from "./faults.ts";

@@ -3,7 +3,7 @@
 import { afterEach, expect, test, vi } from "vitest";
 import { reset } from "../../../src/tools/local/plugin-reset.ts";
 import { maxUntakenMs } from "../../../src/node/protocol/stream.ts";
-import { patience } from "../../support/patience.ts";
+import { patience } from "../../harness/patience.ts";
 import { NumberGroup } from "./number-node.ts";
 import { steady, type TestGroup } from "./test-group.ts";
 import { openStream } from "./test-stream.ts";

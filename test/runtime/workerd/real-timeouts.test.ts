@@ -6,7 +6,7 @@
 
 import { afterAll, describe, expect, test } from "vitest";
 import { internalHeader, internalPath, type NodeStatus } from "../../../src/node/protocol/calls.ts";
-import { EventReader } from "../../support/event-reader.ts";
+import { EventReader } from "../../harness/event-reader.ts";
 import { ApiClient } from "./api-client.ts";
 import { faults } from "./faults.ts";
 import { NumberGroup } from "./number-node.ts";

@@ -3,7 +3,7 @@
 import { runInDurableObject } from "cloudflare:test";
 import { afterEach, describe, expect, test } from "vitest";
 import { internalPath, type NodeStatus } from "../../../src/node/protocol/calls.ts";
-import { content } from "../../support/store-content.ts";
+import { content } from "../../harness/store-content.ts";
 import type { Sql } from "../../../src/support/sql/sql.ts";
 import { faults } from "./faults.ts";
 import { bytes, eventually, putCommand, TestGroup, calm } from "./test-group.ts";

@@ -5,7 +5,7 @@ import { afterEach, describe, expect, test } from "vitest";
 import { encodeBase64Url } from "../../../src/support/bytes/base64.ts";
 import { internalHeader, internalPath, type NodeStatus } from "../../../src/node/protocol/calls.ts";
 import { maxKeptBytes } from "../../../src/node/streams/socket-connection.ts";
-import { numbersRequest } from "../../support/number-machine.ts";
+import { numbersRequest } from "../../harness/number-machine.ts";
 import { faults } from "./faults.ts";
 import { NumberGroup } from "./number-node.ts";
 import { bytes, eventually } from "./test-group.ts";

@@ -3,7 +3,7 @@
 import { evictDurableObject, runInDurableObject } from "cloudflare:test";
 import { afterEach, describe, expect, test } from "vitest";
 import { maxOpenCommands } from "../../../src/node/protocol/stream.ts";
-import { type ClientSocket, writeAll } from "../../support/stream-writer.ts";
+import { type ClientSocket, writeAll } from "../../harness/stream-writer.ts";
 import { ApiClient } from "./api-client.ts";
 import { faults } from "./faults.ts";
 import type { KeyValueNode } from "./faulty-node.ts";

@@ -4,7 +4,7 @@ import { afterEach, describe, expect, test, vi } from "vitest";
 import { internalHeader, internalOrigin, internalPath, type NodeStatus } from "../../../src/node/protocol/calls.ts";
 import { recoveryConfirmation } from "../../../src/node/protocol/membership.ts";
 import { maxRequestBytes } from "../../../src/node/streams/subscribers.ts";
-import { numbersRequest } from "../../support/number-machine.ts";
+import { numbersRequest } from "../../harness/number-machine.ts";
 import { faults } from "./faults.ts";
 import { NumberGroup } from "./number-node.ts";
 import { type Answer, bytes, eventually, refusalOf, steady } from "./test-group.ts";

@@ -16,8 +16,8 @@ import { machineTables, readDefinitions } from "../../../src/support/sql/definit
 import { readFirstRows } from "../../../src/support/sql/key-ranges.ts";
 import { readShape, toRead } from "../../../src/support/sql/table-shape.ts";
 import type { Sql } from "../../../src/support/sql/sql.ts";
-import { collect } from "../../support/collect.ts";
-import { virtualTables } from "../../support/drawn-tables.ts";
+import { collect } from "../../harness/collect.ts";
+import { virtualTables } from "../../harness/drawn-tables.ts";
 import { lab } from "./lab.ts";
 
 const env = { ...bindings, RAFT_OPEN: "loopback" } as unknown as Env;

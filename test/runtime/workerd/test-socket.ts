@@ -2,7 +2,7 @@
 
 import { encodeBase64Url } from "../../../src/support/bytes/base64.ts";
 import { internalHeader, internalOrigin, internalPath } from "../../../src/node/protocol/calls.ts";
-import { type NumbersRequest, numbersRequest } from "../../support/number-machine.ts";
+import { type NumbersRequest, numbersRequest } from "../../harness/number-machine.ts";
 import type { NumberGroup } from "./number-node.ts";
 import { eventually, text } from "./test-group.ts";
 

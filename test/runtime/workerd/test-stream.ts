@@ -2,7 +2,7 @@
 
 import { internalHeader, internalOrigin, internalPath } from "../../../src/node/protocol/calls.ts";
 import { PartsReader } from "../../../src/support/bytes/parts.ts";
-import { type NumbersRequest, numbersRequest } from "../../support/number-machine.ts";
+import { type NumbersRequest, numbersRequest } from "../../harness/number-machine.ts";
 import type { NumberGroup } from "./number-node.ts";
 import { type Answer, text } from "./test-group.ts";
 

@@ -2,7 +2,7 @@
 
 import { evictDurableObject } from "cloudflare:test";
 import { afterEach, describe, expect, test } from "vitest";
-import { EventReader, type ServerSentEvent } from "../../support/event-reader.ts";
+import { EventReader, type ServerSentEvent } from "../../harness/event-reader.ts";
 import { ApiClient } from "./api-client.ts";
 import { faults } from "./faults.ts";
 import { eventually, TestGroup } from "./test-group.ts";

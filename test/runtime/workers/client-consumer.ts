@@ -1,7 +1,7 @@
 /** The Worker of `raft-consumer.ts`, which reaches the store with the client over a service binding instead. */
 
 import { connect } from "../../../src/client/index.ts";
-import { useClient } from "../../support/client-scenario.ts";
+import { useClient } from "../../harness/client-scenario.ts";
 import consumer from "./raft-consumer.ts";
 
 interface ClientEnv {

@@ -3,7 +3,7 @@
 import type { Env, Sql, StateMachine } from "../../../src/index.ts";
 import { ClusterClient, KeyValueNode, mountStore, readMembers, ReplicatedObject } from "../../../src/index.ts";
 import { KeyValueMachine } from "../../../src/store/machine/machine.ts";
-import { NumberMachine } from "../../support/number-machine.ts";
+import { NumberMachine } from "../../harness/number-machine.ts";
 
 function createMachine(sql: Sql, { name = "" }: DurableObjectId): StateMachine {
   if (name.startsWith("own-")) return new NumberMachine(sql);

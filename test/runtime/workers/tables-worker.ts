@@ -3,7 +3,7 @@
 import { DurableObject } from "cloudflare:workers";
 import { replicas, replicate, Replicated } from "../../../src/index.ts";
 import api from "../../../src/worker.ts";
-import { drawDatabase } from "../../support/drawn-tables.ts";
+import { drawDatabase } from "../../harness/drawn-tables.ts";
 
 export { KeyValueNode } from "../../../src/index.ts";
 

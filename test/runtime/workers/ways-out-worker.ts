@@ -4,7 +4,7 @@ import { connect } from "cloudflare:sockets";
 import { DurableObject, env as workerEnv, exports, RpcTarget, WorkerEntrypoint } from "cloudflare:workers";
 import { replicas, replicate, Replicated, type Wrapped } from "../../../src/index.ts";
 import { NodeObject } from "../../../src/node/node-object.ts";
-import { type Place, places, putAt, takeFrom } from "../../support/places.ts";
+import { type Place, places, putAt, takeFrom } from "../../harness/places.ts";
 
 export type Turn = "first" | "later" | "lazy" | "timer" | "synced" | "failing";
 

@@ -1,6 +1,6 @@
 /** The shipped Worker with nodes that tests can crash and inspect through their stubs. */
 
-import { content } from "../../support/store-content.ts";
+import { content } from "../../harness/store-content.ts";
 import { KeyValueNode as ShippedNode } from "../../../src/worker.ts";
 
 export { default, KvNamespace, Raft } from "../../../src/worker.ts";

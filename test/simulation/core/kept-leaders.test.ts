@@ -3,7 +3,7 @@
 import { expect, onTestFinished, test } from "vitest";
 import { Progress } from "../../../src/raft/progress.ts";
 import { Raft } from "../../../src/raft/raft.ts";
-import { extent } from "../../support/extent.ts";
+import { extent } from "../../harness/extent.ts";
 import { runSeeds, seedsFrom } from "./campaign.ts";
 import { withKeptLeaders, withRestingLeaders } from "./kept-leaders.ts";
 import { patchMethod } from "./patch.ts";

@@ -2,7 +2,7 @@
 
 import { afterEach, expect, test } from "vitest";
 import { Leader } from "../../../src/raft/leader.ts";
-import { extent } from "../../support/extent.ts";
+import { extent } from "../../harness/extent.ts";
 import { runSeeds, seedsFrom } from "./campaign.ts";
 import { withLeases, withLonelyLeaders } from "./lease-mutants.ts";
 import { patchMethod } from "./patch.ts";

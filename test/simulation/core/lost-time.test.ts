@@ -1,7 +1,7 @@
 /** Tests how much cluster time faults lose. */
 
 import { expect, test } from "vitest";
-import { extent } from "../../support/extent.ts";
+import { extent } from "../../harness/extent.ts";
 import { runSeeds, seedsFrom } from "./campaign.ts";
 import { withRareEvents } from "./time-mutants.ts";
 

@@ -1,7 +1,7 @@
 /** Tests that the simulator finds every mutant. */
 
 import { expect, test } from "vitest";
-import { isLong } from "../../support/extent.ts";
+import { isLong } from "../../harness/extent.ts";
 import { seedsAfterShift } from "../mutants/mutant-runner.ts";
 import { allMutants } from "./all-mutants.ts";
 import { findInSimulator } from "./find-mutant.ts";

@@ -3,7 +3,7 @@
 import { randomInt } from "node:crypto";
 import { describe, expect, test } from "vitest";
 import type { NodeStorage } from "../../../src/node/storage/storage.ts";
-import { extent, isLong } from "../../support/extent.ts";
+import { extent, isLong } from "../../harness/extent.ts";
 import { runSeeds, seedsFrom, type Tally, tellFailure } from "./campaign.ts";
 import { interceptStorage } from "./disk/recording-storage.ts";
 import { runSeed } from "./run-seed.ts";

@@ -1,8 +1,8 @@
 /** Runs a small part of `npm run fuzz`: invalid input never crashes a node, and always gets a documented error. */
 
 import { afterAll, afterEach, beforeAll, describe, expect, test, vi } from "vitest";
-import { extent, isLong } from "../../support/extent.ts";
-import { endLeftTimers } from "../../support/real-timers.ts";
+import { extent, isLong } from "../../harness/extent.ts";
+import { endLeftTimers } from "../../harness/real-timers.ts";
 import { emptyTally, fuzz } from "./campaign.ts";
 import { targets } from "./targets.ts";
 

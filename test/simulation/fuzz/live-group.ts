@@ -11,8 +11,8 @@ import { internalOrigin, internalPath } from "../../../src/node/protocol/calls.t
 import { commandIdBytes } from "../../../src/node/contract/versions.ts";
 import type { CommittedCommand } from "../../../src/node/state-machine.ts";
 import { Deadline, pause } from "../../../src/support/time/time.ts";
-import { newProjectVariables } from "../../support/new-project.ts";
-import { storeHash } from "../../support/store-hash.ts";
+import { newProjectVariables } from "../../harness/new-project.ts";
+import { storeHash } from "../../harness/store-hash.ts";
 import { drawSettings } from "../system/settings.ts";
 import { SimulatedSystem } from "../system/simulated-system.ts";
 import { TraceHash } from "../system/trace-hash.ts";

@@ -4,7 +4,7 @@ import type { Env } from "../../../src/support/settings/env.ts";
 import { crashes } from "../../../src/node/capacity/crash-history.ts";
 import type { Node } from "../../../src/node/node.ts";
 import { internalHeader, internalOrigin } from "../../../src/node/protocol/calls.ts";
-import type { NodeSql } from "../../support/node-sql.ts";
+import type { NodeSql } from "../../harness/node-sql.ts";
 import type { Runtime } from "../system/exchange.ts";
 import type { VirtualRequest } from "../system/http.ts";
 import { StoredObject } from "../system/object.ts";

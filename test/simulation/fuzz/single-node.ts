@@ -7,7 +7,7 @@ import { encodeFrame } from "../../../src/node/transport/frame.ts";
 import type { RoleName } from "../../../src/raft/role.ts";
 import type { Entry } from "../../../src/raft/entry.ts";
 import type { Message } from "../../../src/raft/message.ts";
-import { newProjectVariables } from "../../support/new-project.ts";
+import { newProjectVariables } from "../../harness/new-project.ts";
 import { frameOf, plainCommand, type Truth } from "./frame-sketch.ts";
 import { ObjectHost } from "./object-host.ts";
 

@@ -9,7 +9,7 @@ import type { Page } from "../../../src/node/snapshot/snapshot-store.ts";
 import { SqlSnapshots } from "../../../src/node/snapshot/sql-snapshots.ts";
 import { simpleConfiguration } from "../../../src/raft/configuration.ts";
 import type { Snapshot } from "../../../src/raft/message.ts";
-import { NodeSql } from "../../support/node-sql.ts";
+import { NodeSql } from "../../harness/node-sql.ts";
 
 export const snapshot: Snapshot = {
   index: 40,

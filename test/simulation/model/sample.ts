@@ -6,7 +6,7 @@ import { createRequire } from "node:module";
 import { join, resolve } from "node:path";
 import { pathToFileURL } from "node:url";
 import { promisify } from "node:util";
-import { projectPath } from "../../support/source-tree.ts";
+import { projectPath } from "../../harness/source-tree.ts";
 
 /** A state machine of the model: its file, its initial state and its step. */
 export interface Machine {

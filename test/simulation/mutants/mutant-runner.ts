@@ -1,6 +1,6 @@
 /** Installs deliberate bugs one at a time, and counts the seeds until a run finds each. */
 
-import { extent } from "../../support/extent.ts";
+import { extent } from "../../harness/extent.ts";
 
 export interface Mutant {
   /** The behaviour that is wrong. */

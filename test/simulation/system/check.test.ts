@@ -4,7 +4,7 @@ import { describe, expect, test } from "vitest";
 import { renderCheckPage } from "../../../src/tools/cli/check/page.ts";
 import type { CheckReport, VerdictId } from "../../../src/tools/cli/check/verdict.ts";
 import type { Env } from "../../../src/support/settings/env.ts";
-import { isLong } from "../../support/extent.ts";
+import { isLong } from "../../harness/extent.ts";
 import * as broken from "./check-defects.ts";
 import { apiToken, CheckedSystem, scratchName } from "./checked-deployment.ts";
 

@@ -1,7 +1,7 @@
 /** A client of the public API, which sends requests through an isolate of the Worker and records each one. */
 
 import { decodeBookmark } from "../../../src/store/http/headers.ts";
-import type { Connection } from "../../calls/caller.ts";
+import type { Connection } from "../../harness/workloads/caller.ts";
 import { exchange, type Runtime } from "./exchange.ts";
 import type { VirtualResponse } from "./http.ts";
 import type { Isolate } from "./isolate.ts";

@@ -1,6 +1,6 @@
 /** An isolate of the Worker, with its own view of the groups. */
 
-import { variablesOf } from "../../released/nodes.ts";
+import { variablesOf } from "../../releases/nodes.ts";
 import { createApp } from "../../../src/deployment/app.ts";
 import type { Env } from "../../../src/support/settings/env.ts";
 import { currentRequest } from "../fuzz/durable-object.ts";

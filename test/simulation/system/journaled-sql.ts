@@ -1,7 +1,7 @@
 /** The storage of an object, which can return to its last confirmed write. */
 
 import type { SqlCursor, SqlRow, SqlValue } from "../../../src/support/sql/sql.ts";
-import { NodeSql } from "../../support/node-sql.ts";
+import { NodeSql } from "../../harness/node-sql.ts";
 
 type Value = SqlValue | Uint8Array;
 

@@ -11,7 +11,7 @@ import { ReadIndexQueue } from "../../../src/raft/read-index-queue.ts";
 import type { Sql } from "../../../src/support/sql/sql.ts";
 import { Backoff } from "../../../src/support/time/time.ts";
 import { patchMethod, type Undo } from "../core/patch.ts";
-import { RowCount, RowMeter } from "../../support/row-meter.ts";
+import { RowCount, RowMeter } from "../../harness/row-meter.ts";
 import type { Passage } from "./network.ts";
 import { SmallGroup } from "./small-group.ts";
 import { begin } from "./steps/step-kind.ts";

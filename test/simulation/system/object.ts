@@ -1,6 +1,6 @@
 /** A Durable Object with its storage, its alarm, and one instance after another. */
 
-import { variablesOf } from "../../released/nodes.ts";
+import { variablesOf } from "../../releases/nodes.ts";
 import { limits, platformError } from "../../../src/tools/emulator/network/rules.ts";
 import type { Env } from "../../../src/support/settings/env.ts";
 import { KeyValueNode } from "../../../src/store/node.ts";

@@ -2,7 +2,7 @@
 
 import { expect, test } from "vitest";
 import { Random } from "../core/random.ts";
-import { seeds } from "../../support/extent.ts";
+import { seeds } from "../../harness/extent.ts";
 import { Invocation } from "./invocation.ts";
 import { parsePlot, withQuotas } from "./plot.ts";
 import { drawPlotOf, run } from "./run.ts";

@@ -2,7 +2,7 @@
 
 import { expect, test } from "vitest";
 import { deployedProtocol, type Timing } from "../../../src/support/settings/timing.ts";
-import { drawUpgradeSettings } from "../../released/upgrade-run.ts";
+import { drawUpgradeSettings } from "../../releases/upgrade-run.ts";
 import { timingOf } from "../../classes/simulation/application.ts";
 import { drawSettings as drawCoreSettings } from "../core/draw-settings.ts";
 import { adjust } from "./plot.ts";

@@ -4,7 +4,7 @@ import { afterEach, beforeEach, describe, expect, test } from "vitest";
 import { deployedProtocol } from "../../../src/support/settings/timing.ts";
 import { recoveryConfirmation } from "../../../src/node/protocol/membership.ts";
 import { Random } from "../core/random.ts";
-import { extent } from "../../support/extent.ts";
+import { extent } from "../../harness/extent.ts";
 import type { RepairAudit } from "./repair-audit.ts";
 import { drawRepairPlot } from "./repair-plot.ts";
 import type { Reply } from "./record.ts";

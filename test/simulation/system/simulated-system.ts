@@ -2,8 +2,8 @@
 
 import type { Node } from "../../../src/node/node.ts";
 import type { Configuration } from "../../../src/raft/configuration.ts";
-import type { Connection } from "../../calls/caller.ts";
-import type { Workload } from "../../calls/workload.ts";
+import type { Connection } from "../../harness/workloads/caller.ts";
+import type { Workload } from "../../harness/workloads/workload.ts";
 import { Random } from "../core/random.ts";
 import { Client } from "./client.ts";
 import { Deployment } from "./deployment.ts";

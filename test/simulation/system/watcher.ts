@@ -1,6 +1,6 @@
 /** A client with a watch, which reconnects and resumes as an `EventSource` does. */
 
-import { EventReader, type ServerSentEvent } from "../../support/event-reader.ts";
+import { EventReader, type ServerSentEvent } from "../../harness/event-reader.ts";
 import type { Client } from "./client.ts";
 import type { Runtime } from "./exchange.ts";
 

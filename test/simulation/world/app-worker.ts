@@ -10,7 +10,7 @@ import type * as Outlive from "../../../src/client/base/outlive.ts";
 import type { Env } from "../../../src/support/settings/env.ts";
 import { waitUntil } from "../fuzz/durable-object.ts";
 import { sourceOf } from "../mutants/guard-mutants.ts";
-import { findModule, projectPath } from "../../support/source-tree.ts";
+import { findModule, projectPath } from "../../harness/source-tree.ts";
 import type { VirtualResponse } from "../system/http.ts";
 import { Actor, type Timeline } from "../system/timeline.ts";
 import { WorkerRequest } from "../system/worker-request.ts";

@@ -1,7 +1,7 @@
 /** Counts what the platform bills for an object. */
 
 import { prices } from "../../../src/support/platform/prices.ts";
-import { RowCount, type RowMeter } from "../../support/row-meter.ts";
+import { RowCount, type RowMeter } from "../../harness/row-meter.ts";
 import type { StoredObject } from "../system/object.ts";
 
 export interface Bill {

@@ -3,7 +3,7 @@
 import { registerHooks } from "node:module";
 import type { Raft } from "../../../src/store/binding/entrypoint.ts";
 import { connect, type Fetch, type RaftClient } from "../../../src/client/index.ts";
-import { findModule } from "../../support/source-tree.ts";
+import { findModule } from "../../harness/source-tree.ts";
 import { type Callee, exchange } from "../system/exchange.ts";
 import { Invocation } from "../system/invocation.ts";
 import { Isolate, platformContext } from "../system/isolate.ts";

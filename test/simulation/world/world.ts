@@ -9,7 +9,7 @@ import { profiles } from "../../../src/support/settings/timing.ts";
 import { locationOf } from "../../../src/support/platform/distances.ts";
 import { fakeBucket } from "../../store/backup/fake-bucket.ts";
 import { Random } from "../core/random.ts";
-import { RowMeter } from "../../support/row-meter.ts";
+import { RowMeter } from "../../harness/row-meter.ts";
 import { Client, type Sent } from "../system/client.ts";
 import { Deployment } from "../system/deployment.ts";
 import { Invocation } from "../system/invocation.ts";

@@ -3,8 +3,8 @@
 import { expect, test, vi } from "vitest";
 import { runBackups } from "../../../src/store/backup/archive/schedule.ts";
 import { FakeNamespace } from "../../group/fake-namespace.ts";
-import { patience } from "../../support/patience.ts";
-import { useBudget } from "../../support/use-budget.ts";
+import { patience } from "../../harness/patience.ts";
+import { useBudget } from "../../harness/use-budget.ts";
 import { BackupClient } from "./backup-client.ts";
 import { fakeBucket } from "./fake-bucket.ts";
 

@@ -3,7 +3,7 @@
 import { afterEach, assert, expect, test, vi } from "vitest";
 import { FakeNamespace } from "../../group/fake-namespace.ts";
 import { Random } from "../../simulation/core/random.ts";
-import { extent } from "../../support/extent.ts";
+import { extent } from "../../harness/extent.ts";
 import { BackupClient, type Json } from "./backup-client.ts";
 import { fakeBucket } from "./fake-bucket.ts";
 

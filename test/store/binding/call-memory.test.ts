@@ -10,7 +10,7 @@ import type { StoreClient } from "../../../src/store/service/store.ts";
 import { maxOpenRequests } from "../../../src/support/memory/memory.ts";
 import { pause } from "../../../src/support/time/time.ts";
 import { FakeNamespace } from "../../group/fake-namespace.ts";
-import { useBudget } from "../../support/use-budget.ts";
+import { useBudget } from "../../harness/use-budget.ts";
 
 beforeEach(() => void vi.spyOn(console, "log").mockReturnValue());
 

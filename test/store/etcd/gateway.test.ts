@@ -2,7 +2,7 @@
 
 import { describe, expect, test, vi } from "vitest";
 import { methods } from "../../../src/store/etcd/methods.ts";
-import { patience } from "../../support/patience.ts";
+import { patience } from "../../harness/patience.ts";
 import { codes, EtcdApp, LineReader, told } from "./etcd-app.ts";
 
 const get = { key: "YQ==" };

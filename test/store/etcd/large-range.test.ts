@@ -1,7 +1,7 @@
 /** Ranges that are too large for one response of a node. */
 
 import { expect, onTestFinished, test, vi } from "vitest";
-import { useBudget } from "../../support/use-budget.ts";
+import { useBudget } from "../../harness/use-budget.ts";
 import { base64, EtcdApp, type Json } from "./etcd-app.ts";
 
 const all = { key: base64("k/"), range_end: base64("k0") };

@@ -6,7 +6,7 @@ import { StoreClient } from "../../../src/store/service/store.ts";
 import type { Call } from "../../../src/store/etcd/call.ts";
 import { keepAlive as serveRenewals } from "../../../src/store/etcd/services/lease.ts";
 import { base64, EtcdApp, type Json, told } from "./etcd-app.ts";
-import { patience } from "../../support/patience.ts";
+import { patience } from "../../harness/patience.ts";
 
 const notFound = [404, 5, "etcdserver: requested lease not found"];
 

@@ -3,7 +3,7 @@
 import { expect, test } from "vitest";
 import { batchesOf } from "../../../src/store/etcd/services/read-ahead.ts";
 import { SocketInbox } from "../../../src/store/etcd/socket-inbox.ts";
-import { useBudget } from "../../support/use-budget.ts";
+import { useBudget } from "../../harness/use-budget.ts";
 
 test.each([
   [0, 100],

@@ -3,7 +3,7 @@
 import { expect, onTestFinished, test, vi } from "vitest";
 import { socketStream } from "../../../src/store/etcd/streams.ts";
 import { maxWatchesBytes } from "../../../src/support/memory/memory.ts";
-import { useBudget } from "../../support/use-budget.ts";
+import { useBudget } from "../../harness/use-budget.ts";
 
 function open() {
   const server = Object.assign(new EventTarget(), { accept() {}, close: vi.fn<() => void>() });

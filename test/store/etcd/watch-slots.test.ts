@@ -8,8 +8,8 @@ import type { StreamMethod } from "../../../src/store/etcd/method.ts";
 import { methods } from "../../../src/store/etcd/methods.ts";
 import type { WatchMessage } from "../../../src/store/model/watch-model.ts";
 import { encodeWatchMessage } from "../../../src/store/model/watch-codec.ts";
-import { patience } from "../../support/patience.ts";
-import { useBudget } from "../../support/use-budget.ts";
+import { patience } from "../../harness/patience.ts";
+import { useBudget } from "../../harness/use-budget.ts";
 import { FakeWatches, putEvent } from "./fake-watches.ts";
 
 const partOf = (message: WatchMessage): Uint8Array => encodeLengthPrefixed(encodeWatchMessage(message));

@@ -11,8 +11,8 @@ import type { WatchMessage } from "../../../src/store/model/watch-model.ts";
 import { promptProgressMs } from "../../../src/store/machine/watch/watch-limits.ts";
 import { base64, EtcdApp, LineReader } from "./etcd-app.ts";
 import { deleteEvent, FakeStream, FakeWatches, putEvent } from "./fake-watches.ts";
-import { patience } from "../../support/patience.ts";
-import { useBudget } from "../../support/use-budget.ts";
+import { patience } from "../../harness/patience.ts";
+import { useBudget } from "../../harness/use-budget.ts";
 
 const create = (more: object = {}): object => ({ create_request: { key: "YQ==", ...more } });
 

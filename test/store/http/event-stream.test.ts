@@ -3,7 +3,7 @@
 import { afterEach, beforeEach, expect, test, vi } from "vitest";
 import { type EventBatches, eventStreamResponse } from "../../../src/store/http/event-stream.ts";
 import { maxUntakenMs } from "../../../src/node/protocol/stream.ts";
-import { EventReader } from "../../support/event-reader.ts";
+import { EventReader } from "../../harness/event-reader.ts";
 
 beforeEach(() => void vi.useFakeTimers());
 afterEach(() => void vi.useRealTimers());

@@ -6,7 +6,7 @@ import { describeOperations } from "../../../src/deployment/openapi/document.ts"
 import { queryOf } from "../../../src/store/http/openapi/schema.ts";
 import { fakeBucket } from "../backup/fake-bucket.ts";
 import { FakeNamespace } from "../../group/fake-namespace.ts";
-import { unknownNames } from "../../support/unknown-names.ts";
+import { unknownNames } from "../../harness/unknown-names.ts";
 import { TestClient } from "./client.ts";
 
 beforeEach(() => void vi.spyOn(console, "log").mockReturnValue());

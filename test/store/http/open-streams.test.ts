@@ -5,8 +5,8 @@ import { eventStreamResponse } from "../../../src/store/http/event-stream.ts";
 import { Place } from "../../../src/store/service/coordination/place.ts";
 import { ApiError } from "../../../src/group/base/errors.ts";
 import { maxOpenRequests, maxWatchesBytes, requestBytes, watchBytes } from "../../../src/support/memory/memory.ts";
-import { patience } from "../../support/patience.ts";
-import { useBudget } from "../../support/use-budget.ts";
+import { patience } from "../../harness/patience.ts";
+import { useBudget } from "../../harness/use-budget.ts";
 import { StoreApp } from "./store-client.ts";
 
 afterEach(() => void vi.useRealTimers());

@@ -3,7 +3,7 @@
 import { beforeEach, expect, test, vi } from "vitest";
 import { minOwnedLimit } from "../../../src/store/model/limits.ts";
 import { trimRules } from "../../../src/store/model/rules.ts";
-import { patience } from "../../support/patience.ts";
+import { patience } from "../../harness/patience.ts";
 import { TestClient } from "./client.ts";
 
 interface Reply {

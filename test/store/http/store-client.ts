@@ -4,7 +4,7 @@ import { ClusterClient } from "../../../src/group/client/cluster-client.ts";
 import { StoreClient } from "../../../src/store/service/store.ts";
 import type { Operation } from "../../../src/store/model/model.ts";
 import { deleteOperation, oneKey, putOperation } from "../../../src/store/model/operations.ts";
-import { EventReader } from "../../support/event-reader.ts";
+import { EventReader } from "../../harness/event-reader.ts";
 import { TestWorker } from "../../group/test-worker.ts";
 
 export interface Reply {

@@ -1,11 +1,11 @@
 /**
  * A store that counts the rows which its statements return, because each of those takes memory and time in JavaScript.
  *
- * The platform bills more: all rows that a statement passes. `countRows` in `test/support/row-meter.ts` counts those.
+ * The platform bills more: all rows that a statement passes. `countRows` in `test/harness/row-meter.ts` counts those.
  */
 
 import type { SqlCursor, SqlRow } from "../../../src/support/sql/sql.ts";
-import { NodeSql } from "../../support/node-sql.ts";
+import { NodeSql } from "../../harness/node-sql.ts";
 import { StoreOver } from "./store-over.ts";
 
 export function countedStore(): { store: StoreOver; rowsOf: (work: () => unknown) => number } {

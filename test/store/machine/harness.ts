@@ -1,7 +1,7 @@
 /** A store over a database of its own, in Node's SQLite. */
 
 import type { StoreOptions } from "../../../src/store/machine/machine.ts";
-import { NodeSql } from "../../support/node-sql.ts";
+import { NodeSql } from "../../harness/node-sql.ts";
 import { StoreOver } from "./store-over.ts";
 
 /** Low enough for nearly every test to merge the index. */

@@ -7,7 +7,7 @@ import type { PutOperation } from "../../../src/store/model/model.ts";
 import { trimRules } from "../../../src/store/model/rules.ts";
 import type { Sql } from "../../../src/support/sql/sql.ts";
 import type { CommittedCommand } from "../../../src/node/state-machine.ts";
-import { NodeSql } from "../../support/node-sql.ts";
+import { NodeSql } from "../../harness/node-sql.ts";
 import { put, txn } from "./requests.ts";
 
 function committed(index: number, operation: PutOperation, maxAnswerBytes = 1000): CommittedCommand {

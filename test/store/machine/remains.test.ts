@@ -6,8 +6,8 @@ import { decodeCommand } from "../../../src/store/model/command-codec.ts";
 import { idempotencyWindowMs } from "../../../src/store/model/limits.ts";
 import { type CommandBody, fingerprintBytes, type Idempotency } from "../../../src/store/model/model.ts";
 import { Random } from "../../simulation/core/random.ts";
-import { seeds } from "../../support/extent.ts";
-import { tablesWith } from "../../support/stored-text.ts";
+import { seeds } from "../../harness/extent.ts";
+import { tablesWith } from "../../harness/stored-text.ts";
 import { TestStore } from "./harness.ts";
 import { put, range, txn } from "./requests.ts";
 

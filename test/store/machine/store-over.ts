@@ -11,7 +11,7 @@ import type { CommittedCommand, FinishLater } from "../../../src/node/state-mach
 import { type LeaseRow, leasesIn } from "../../../src/store/machine/lease/lease-runs.ts";
 import { KeyValueMachine, type StoreOptions } from "../../../src/store/machine/machine.ts";
 import { toHex } from "../../node/hex.ts";
-import { content } from "../../support/store-content.ts";
+import { content } from "../../harness/store-content.ts";
 
 export interface Timed {
   readonly command: Command;

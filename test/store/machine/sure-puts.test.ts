@@ -11,7 +11,7 @@ import {
 } from "../../../src/store/model/model.ts";
 import { exactRules, firstRules, newestRules } from "../../../src/store/model/rules.ts";
 import { Random } from "../../simulation/core/random.ts";
-import { extent } from "../../support/extent.ts";
+import { extent } from "../../harness/extent.ts";
 import { TestStore, tinyIndex } from "./harness.ts";
 import { bytes, increment, put, remove, txn } from "./requests.ts";
 

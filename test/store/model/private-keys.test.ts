@@ -6,8 +6,8 @@ import { authorRoot, type PrivateKind, privateKindOf, privateKinds } from "../..
 import { BackupClient } from "../backup/backup-client.ts";
 import { fakeBucket } from "../backup/fake-bucket.ts";
 import { FakeNamespace } from "../../group/fake-namespace.ts";
-import { loadClient, loadRelease, variablesOf } from "../../released/nodes.ts";
-import { asRequest } from "../../support/wait-order.ts";
+import { loadClient, loadRelease, variablesOf } from "../../releases/nodes.ts";
+import { asRequest } from "../../harness/wait-order.ts";
 
 const [formerClient, formerWorker] = await Promise.all([loadClient("9f29c3bf"), loadRelease("9f29c3bf", "keys")]);
 

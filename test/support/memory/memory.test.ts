@@ -5,8 +5,8 @@ import { afterEach, beforeEach, expect, test, vi } from "vitest";
 import { budgetMiB, type MemoryUse, poolRules, slotFloorMiB } from "../../../src/support/memory/memory-pools.ts";
 import { type MemoryBudget, type Share, withShare } from "../../../src/support/memory/memory.ts";
 import { pause } from "../../../src/support/time/time.ts";
-import { useBudget } from "../use-budget.ts";
-import { asRequest, takeInversions } from "../wait-order.ts";
+import { useBudget } from "../../harness/use-budget.ts";
+import { asRequest, takeInversions } from "../../harness/wait-order.ts";
 
 const uses = Object.keys(poolRules) as MemoryUse[];
 let budget: MemoryBudget;

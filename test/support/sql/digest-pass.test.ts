@@ -3,7 +3,7 @@
 import { expect, test } from "vitest";
 import { digestShapes, readAllShapes } from "../../../src/support/sql/digest-tables.ts";
 import { Random } from "../../simulation/core/random.ts";
-import { NodeSql } from "../node-sql.ts";
+import { NodeSql } from "../../harness/node-sql.ts";
 
 const padded = (count: number): string => String(count).padStart(7, "0");
 type Key = (count: number, random: Random) => string;

@@ -9,7 +9,7 @@ import {
   readShapes,
 } from "../../../src/support/sql/digest-tables.ts";
 import { emptyCursor, type Sql, type SqlRow } from "../../../src/support/sql/sql.ts";
-import { NodeSql } from "../node-sql.ts";
+import { NodeSql } from "../../harness/node-sql.ts";
 
 const tables = ["pairs", "empty", "files"];
 const long = "é".repeat(500);

@@ -2,7 +2,7 @@
 
 import { expect, test } from "vitest";
 import { insertExact } from "../../../src/support/sql/exact.ts";
-import { NodeSql } from "../node-sql.ts";
+import { NodeSql } from "../../harness/node-sql.ts";
 
 test.each([7, 7n])("a table with triggers takes its largest row among others, with the number %o", (number) => {
   const sql = new NodeSql();

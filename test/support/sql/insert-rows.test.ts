@@ -2,7 +2,7 @@
 
 import { expect, test } from "vitest";
 import { insertRows } from "../../../src/support/sql/insert-rows.ts";
-import { NodeSql } from "../node-sql.ts";
+import { NodeSql } from "../../harness/node-sql.ts";
 
 test("tables with the same name can have other columns in another database", () => {
   const stored = [

@@ -2,7 +2,7 @@
 
 import { expect, test } from "vitest";
 import { isLocalName, isOwnName, refuseHidingNames } from "../../../src/support/sql/own-names.ts";
-import { readTree } from "../source-tree.ts";
+import { readTree } from "../../harness/source-tree.ts";
 
 test("each table and index that the source creates is known as the library's", () => {
   const names = readTree()

@@ -7,9 +7,9 @@ import { listTables } from "../../../src/node/tables/shown-tables.ts";
 import type { Sql } from "../../../src/support/sql/sql.ts";
 import { cellText } from "../../../src/tools/shared/table-text.ts";
 import { Random } from "../../simulation/core/random.ts";
-import { drawTable, exactly, pick, quote, relatedTables, virtualTables } from "../drawn-tables.ts";
-import { seeds } from "../extent.ts";
-import { NodeSql } from "../node-sql.ts";
+import { drawTable, exactly, pick, quote, relatedTables, virtualTables } from "../../harness/drawn-tables.ts";
+import { seeds } from "../../harness/extent.ts";
+import { NodeSql } from "../../harness/node-sql.ts";
 
 function databaseOf(statements: readonly string[]): NodeSql {
   const sql = new NodeSql();

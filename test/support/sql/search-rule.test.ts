@@ -12,9 +12,9 @@ import { readStatements } from "../../../src/support/sql/statement.ts";
 import { ClassNode, TestClass, write } from "../../classes/class-node.ts";
 import { bySnapshot } from "../../classes/copies.ts";
 import { Random } from "../../simulation/core/random.ts";
-import { extent } from "../extent.ts";
-import { drawIndexingProgram, drawPostWrite, postSearches } from "../indexing-programs.ts";
-import { NodeSql } from "../node-sql.ts";
+import { extent } from "../../harness/extent.ts";
+import { drawIndexingProgram, drawPostWrite, postSearches } from "../../harness/indexing-programs.ts";
+import { NodeSql } from "../../harness/node-sql.ts";
 
 const perform = (sql: Sql, statements: readonly string[]): unknown[] =>
   statements.map((one) => sql.exec(one).toArray());

@@ -5,7 +5,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { parse } from "smol-toml";
 import { afterAll, expect, test } from "vitest";
-import { add, filesIn, writeFiles } from "../../support/added-project.ts";
+import { add, filesIn, writeFiles } from "../../harness/added-project.ts";
 
 const root = mkdtempSync(join(tmpdir(), "durable-raft-cache-"));
 afterAll(() => rmSync(root, { recursive: true }));

@@ -11,7 +11,7 @@ import { presets } from "../../../src/tools/config/defaults.ts";
 import type { WranglerConfig } from "../../../src/tools/cli/init/store-settings.ts";
 import { wranglerToml } from "../../../src/tools/cli/init/wrangler-toml.ts";
 import { settingFindings } from "../../../src/deployment/health/setting-warnings.ts";
-import { add, type Files, filesIn, writeFiles } from "../../support/added-project.ts";
+import { add, type Files, filesIn, writeFiles } from "../../harness/added-project.ts";
 
 const root = mkdtempSync(join(tmpdir(), "durable-raft-add-"));
 afterAll(() => rmSync(root, { recursive: true }));

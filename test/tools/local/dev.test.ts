@@ -12,7 +12,7 @@ import { locateProject } from "../../../src/tools/local/dev.ts";
 import { startWorkers } from "../../../src/tools/local/local-worker.ts";
 import { readProject } from "../../../src/tools/local/project.ts";
 import { claimStateFolder } from "../../../src/tools/local/state-folder.ts";
-import { writeFiles } from "../../support/added-project.ts";
+import { writeFiles } from "../../harness/added-project.ts";
 
 vi.setConfig({ testTimeout: 60_000 });
 

@@ -5,8 +5,8 @@ import { once } from "node:events";
 import { resolve } from "node:path";
 import type { Readable } from "node:stream";
 import { expect, test, vi } from "vitest";
-import { projectPath } from "../../support/source-tree.ts";
-import { patience } from "../../support/patience.ts";
+import { projectPath } from "../../harness/source-tree.ts";
+import { patience } from "../../harness/patience.ts";
 
 const guard = resolve(projectPath, "src/tools/local/workerd-guard.sh");
 

@@ -1,7 +1,7 @@
 /** Tests wrapped classes whose calls wait, through faults. */
 
 import { expect, test } from "vitest";
-import { extent } from "../../../support/extent.ts";
+import { extent } from "../../../harness/extent.ts";
 import { run } from "./run.ts";
 
 /** Any four in a row have all endings. */

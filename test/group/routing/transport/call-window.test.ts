@@ -2,7 +2,7 @@
 
 import { afterEach, beforeEach, expect, test, vi } from "vitest";
 import { CallWindow, maxQueuedCalls } from "../../../../src/group/routing/transport/call-window.ts";
-import { useBudget } from "../../../support/use-budget.ts";
+import { useBudget } from "../../../harness/use-budget.ts";
 
 beforeEach(() => {
   vi.useFakeTimers();

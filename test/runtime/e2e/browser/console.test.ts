@@ -8,7 +8,7 @@ import { type Browser, chromium, type Page } from "playwright-core";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { browserHint, findBrowser } from "../../../../scripts/lib/browser.ts";
 import { connect } from "../../../../src/client/index.ts";
-import { type LocalCluster, startTestCluster } from "../../../support/test-cluster.ts";
+import { type LocalCluster, startTestCluster } from "../../../harness/test-cluster.ts";
 import { patience } from "../patience.ts";
 
 const browserPath = findBrowser();

@@ -3,7 +3,7 @@
 import { type Browser, chromium, type Page } from "playwright-core";
 import { afterAll, afterEach, beforeAll, expect } from "vitest";
 import { browserHint, findBrowser } from "../../../../scripts/lib/browser.ts";
-import { type LocalCluster, startTestCluster } from "../../../support/test-cluster.ts";
+import { type LocalCluster, startTestCluster } from "../../../harness/test-cluster.ts";
 
 const browserPath = findBrowser();
 if (browserPath === undefined) console.warn(browserHint);

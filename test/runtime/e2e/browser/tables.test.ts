@@ -8,9 +8,9 @@ import { DatabaseSync } from "node:sqlite";
 import { chromium } from "playwright-core";
 import { afterAll, beforeAll, expect, test } from "vitest";
 import { findBrowser } from "../../../../scripts/lib/browser.ts";
-import { contentOf, drawDatabase } from "../../../support/drawn-tables.ts";
-import { Raftctl } from "../../../support/raftctl.ts";
-import { type LocalCluster, startTestCluster } from "../../../support/test-cluster.ts";
+import { contentOf, drawDatabase } from "../../../harness/drawn-tables.ts";
+import { Raftctl } from "../../../harness/raftctl.ts";
+import { type LocalCluster, startTestCluster } from "../../../harness/test-cluster.ts";
 
 const browserPath = findBrowser();
 const folder = mkdtempSync(join(tmpdir(), "durable-raft-tables-"));

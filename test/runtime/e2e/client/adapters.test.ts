@@ -5,10 +5,10 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { build } from "esbuild";
 import { afterAll, beforeAll, describe, expect, test, type TestContext } from "vitest";
-import { type LocalCluster, startTestCluster } from "../../../support/test-cluster.ts";
+import { type LocalCluster, startTestCluster } from "../../../harness/test-cluster.ts";
 import { CommandError, Project } from "../../../../scripts/package/project.ts";
-import { exampleHost, patternOf, readBlocks } from "../../../support/examples.ts";
-import { projectPath } from "../../../support/source-tree.ts";
+import { exampleHost, patternOf, readBlocks } from "../../../harness/examples.ts";
+import { projectPath } from "../../../harness/source-tree.ts";
 
 let folder: string;
 let project: Project;

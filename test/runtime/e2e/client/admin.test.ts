@@ -1,7 +1,7 @@
 /** Tests `RaftAdmin` against a local cluster. */
 
 import { afterAll, beforeAll, expect, test } from "vitest";
-import { type LocalCluster, startTestCluster } from "../../../support/test-cluster.ts";
+import { type LocalCluster, startTestCluster } from "../../../harness/test-cluster.ts";
 import { connect, RaftAdmin, type RaftClient } from "../../../../src/client/index.ts";
 
 let cluster: LocalCluster;

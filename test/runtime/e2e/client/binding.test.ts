@@ -1,7 +1,7 @@
 /** Tests the typed binding and the client from another Worker: calls, errors, and watches that outlive nodes. */
 
 import { afterAll, beforeAll, describe, expect, test, vi } from "vitest";
-import { type LocalCluster, startTestCluster } from "../../../support/test-cluster.ts";
+import { type LocalCluster, startTestCluster } from "../../../harness/test-cluster.ts";
 import { patience } from "../patience.ts";
 
 let cluster: LocalCluster;

@@ -3,10 +3,10 @@
 import { build } from "esbuild";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { findBrowser, launchBrowser } from "../../../../scripts/lib/browser.ts";
-import { type LocalCluster, startTestCluster } from "../../../support/test-cluster.ts";
+import { type LocalCluster, startTestCluster } from "../../../harness/test-cluster.ts";
 import { connect, type RaftClient } from "../../../../src/client/index.ts";
-import { transcript, useClient } from "../../../support/client-scenario.ts";
-import { projectPath } from "../../../support/source-tree.ts";
+import { transcript, useClient } from "../../../harness/client-scenario.ts";
+import { projectPath } from "../../../harness/source-tree.ts";
 
 let cluster: LocalCluster;
 

@@ -3,7 +3,7 @@
 import { afterAll, expect, test } from "vitest";
 import { bundle } from "../../../../src/tools/local/bundle.ts";
 import { type LocalWorker, startWorkers } from "../../../../src/tools/local/local-worker.ts";
-import { projectPath } from "../../../support/source-tree.ts";
+import { projectPath } from "../../../harness/source-tree.ts";
 
 async function scriptOf(exported: string, mode = "production"): Promise<string> {
   const contents = `

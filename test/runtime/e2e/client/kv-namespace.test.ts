@@ -5,9 +5,9 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, beforeAll, expect, onTestFinished, test } from "vitest";
 import { connect } from "../../../../src/client/index.ts";
-import { type LocalCluster, startTestCluster } from "../../../support/test-cluster.ts";
-import { CloudflareKv, inSeconds } from "../../../support/cloudflare-kv.ts";
-import { Raftctl } from "../../../support/raftctl.ts";
+import { type LocalCluster, startTestCluster } from "../../../harness/test-cluster.ts";
+import { CloudflareKv, inSeconds } from "../../../harness/cloudflare-kv.ts";
+import { Raftctl } from "../../../harness/raftctl.ts";
 import { largeValueAdvice } from "../../../../src/store/model/large-values.ts";
 
 type Outcome = readonly [string, unknown];

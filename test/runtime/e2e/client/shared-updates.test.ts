@@ -5,7 +5,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, expect, test } from "vitest";
 import { startCluster } from "../../../../src/tools/local/testing.ts";
-import { projectPath } from "../../../support/source-tree.ts";
+import { projectPath } from "../../../harness/source-tree.ts";
 
 const folder = mkdtempSync(join(tmpdir(), "durable-raft-updates-"));
 const config = join(folder, "wrangler.toml");

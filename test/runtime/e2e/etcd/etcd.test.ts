@@ -1,7 +1,7 @@
 /** Tests etcd's API of a whole cluster over real HTTP and WebSockets. */
 
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
-import { type LocalCluster, startTestCluster } from "../../../support/test-cluster.ts";
+import { type LocalCluster, startTestCluster } from "../../../harness/test-cluster.ts";
 import { ChunkedRequest } from "../chunks.ts";
 import { patience } from "../patience.ts";
 

@@ -4,8 +4,8 @@ import { execFile, spawnSync } from "node:child_process";
 import { join } from "node:path";
 import { promisify } from "node:util";
 import { expect, test } from "vitest";
-import { startTestCluster } from "../../../support/test-cluster.ts";
-import { projectPath } from "../../../support/source-tree.ts";
+import { startTestCluster } from "../../../harness/test-cluster.ts";
+import { projectPath } from "../../../harness/source-tree.ts";
 
 const script = join(projectPath, "test/runtime/e2e/etcd/etcd3gw-client.py");
 /** Debian installs the package for its own Python, which may not be the first in the path. */

@@ -7,7 +7,7 @@ import { parse } from "smol-toml";
 import { expect, onTestFinished, test } from "vitest";
 import { findBrowser, launchBrowser } from "../../../../scripts/lib/browser.ts";
 import { startCluster } from "../../../../src/tools/local/testing.ts";
-import { projectPath } from "../../../support/source-tree.ts";
+import { projectPath } from "../../../harness/source-tree.ts";
 import { patience } from "../patience.ts";
 
 const folder = join(projectPath, "docs/examples/editor");

@@ -3,7 +3,7 @@
 import { join } from "node:path";
 import { afterAll, expect, test } from "vitest";
 import { startCluster } from "../../../../src/tools/local/testing.ts";
-import { projectPath } from "../../../support/source-tree.ts";
+import { projectPath } from "../../../harness/source-tree.ts";
 
 const cluster = await startCluster({ config: join(projectPath, "docs/examples/exchange/wrangler.toml") });
 afterAll(() => cluster.stop());

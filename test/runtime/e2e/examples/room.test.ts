@@ -5,7 +5,7 @@ import { chromium, type Page } from "playwright-core";
 import { expect, onTestFinished, test } from "vitest";
 import { findBrowser } from "../../../../scripts/lib/browser.ts";
 import { startCluster } from "../../../../src/tools/local/testing.ts";
-import { projectPath } from "../../../support/source-tree.ts";
+import { projectPath } from "../../../harness/source-tree.ts";
 import { patience } from "../patience.ts";
 
 const executablePath = findBrowser() ?? "";

@@ -5,9 +5,9 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { afterAll, afterEach, expect, onTestFinished, test } from "vitest";
 import { findBrowser, launchBrowser } from "../../../../scripts/lib/browser.ts";
 import { startCluster } from "../../../../src/tools/local/testing.ts";
-import { EventReader } from "../../../support/event-reader.ts";
-import { projectPath } from "../../../support/source-tree.ts";
-import { visit } from "../../../support/visitor.ts";
+import { EventReader } from "../../../harness/event-reader.ts";
+import { projectPath } from "../../../harness/source-tree.ts";
+import { visit } from "../../../harness/visitor.ts";
 import { patience } from "../patience.ts";
 
 // With the timing for one machine, a rush on a busy machine would cause further elections.

@@ -3,7 +3,7 @@
 import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { join, relative, resolve } from "node:path";
 import { afterAll, beforeAll, expect, test } from "vitest";
-import { type LocalCluster, startProjectCluster } from "../../../support/project-cluster.ts";
+import { type LocalCluster, startProjectCluster } from "../../../harness/project-cluster.ts";
 import {
   bindingProgram,
   exampleHost,
@@ -11,8 +11,8 @@ import {
   readBlocks,
   readExamples,
   runExample,
-} from "../../../support/examples.ts";
-import { projectPath } from "../../../support/source-tree.ts";
+} from "../../../harness/examples.ts";
+import { projectPath } from "../../../harness/source-tree.ts";
 
 /** Where the page says that its Worker is, which is not where the store's is. */
 const pageHost = "localhost:8788";

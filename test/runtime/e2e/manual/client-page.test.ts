@@ -6,10 +6,10 @@ import { join, resolve } from "node:path";
 import { promisify } from "node:util";
 import { afterAll, beforeAll, expect, test } from "vitest";
 import { bundleWorker } from "../../../../src/tools/local/bundle.ts";
-import { type LocalCluster, startProjectCluster } from "../../../support/project-cluster.ts";
-import { clientPrograms, exampleHost, patternOf } from "../../../support/examples.ts";
-import { recipeModules } from "../../../support/recipes.ts";
-import { projectPath } from "../../../support/source-tree.ts";
+import { type LocalCluster, startProjectCluster } from "../../../harness/project-cluster.ts";
+import { clientPrograms, exampleHost, patternOf } from "../../../harness/examples.ts";
+import { recipeModules } from "../../../harness/recipes.ts";
+import { projectPath } from "../../../harness/source-tree.ts";
 
 const programs = clientPrograms();
 

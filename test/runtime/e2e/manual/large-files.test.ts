@@ -5,8 +5,8 @@ import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { afterAll, beforeAll, expect, test } from "vitest";
 import { connect } from "../../../../src/client/index.ts";
-import { type LocalCluster, startProjectCluster } from "../../../support/project-cluster.ts";
-import { projectPath } from "../../../support/source-tree.ts";
+import { type LocalCluster, startProjectCluster } from "../../../harness/project-cluster.ts";
+import { projectPath } from "../../../harness/source-tree.ts";
 import { patience } from "../patience.ts";
 
 const mebibyte = 1024 * 1024;

@@ -8,9 +8,9 @@ import { findBrowser } from "../../../../scripts/lib/browser.ts";
 import { bundleConsole, consoleModule } from "../../../../scripts/lib/console.ts";
 import { readDeployment } from "../../../../scripts/lib/deployment.ts";
 import { startCluster, type TestCluster } from "../../../../src/tools/local/testing.ts";
-import { readBlocks } from "../../../support/examples.ts";
-import { Raftctl } from "../../../support/raftctl.ts";
-import { projectPath } from "../../../support/source-tree.ts";
+import { readBlocks } from "../../../harness/examples.ts";
+import { Raftctl } from "../../../harness/raftctl.ts";
+import { projectPath } from "../../../harness/source-tree.ts";
 import { patience } from "../patience.ts";
 
 const blocks = readBlocks("docs/start/mount.md");

@@ -5,7 +5,7 @@ import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { join, resolve } from "node:path";
 import { promisify } from "node:util";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
-import { type LocalCluster, startProjectCluster } from "../../../support/project-cluster.ts";
+import { type LocalCluster, startProjectCluster } from "../../../harness/project-cluster.ts";
 import {
   bindingProgram,
   type Block,
@@ -16,12 +16,12 @@ import {
   patternOf,
   readBlocks,
   readExamples,
-} from "../../../support/examples.ts";
-import { isLong } from "../../../support/extent.ts";
-import { compileFolder, compileInNewProject } from "../../../support/page-programs.ts";
-import { buildRaftctl } from "../../../support/raftctl.ts";
-import { recipeFiles, recipeModules } from "../../../support/recipes.ts";
-import { projectPath } from "../../../support/source-tree.ts";
+} from "../../../harness/examples.ts";
+import { isLong } from "../../../harness/extent.ts";
+import { compileFolder, compileInNewProject } from "../../../harness/page-programs.ts";
+import { buildRaftctl } from "../../../harness/raftctl.ts";
+import { recipeFiles, recipeModules } from "../../../harness/recipes.ts";
+import { projectPath } from "../../../harness/source-tree.ts";
 
 let folder: string;
 /** Serves the examples of all pages, because readers come from other pages. */

@@ -3,9 +3,9 @@
 import { mkdirSync, mkdtempSync, rmSync } from "node:fs";
 import { resolve } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
-import { exportPages, readBlocks } from "../../../support/examples.ts";
-import { compileInNewProject } from "../../../support/page-programs.ts";
-import { projectPath } from "../../../support/source-tree.ts";
+import { exportPages, readBlocks } from "../../../harness/examples.ts";
+import { compileInNewProject } from "../../../harness/page-programs.ts";
+import { projectPath } from "../../../harness/source-tree.ts";
 
 /** The names that the pages introduce above their examples. */
 const introduced = `

@@ -8,9 +8,9 @@ import { afterAll, beforeAll, beforeEach, expect, test } from "vitest";
 import { connect, RaftAdmin } from "../../../../src/client/index.ts";
 import { startCluster, type TestCluster } from "../../../../src/tools/local/testing.ts";
 import { recoveryConfirmation } from "../../../../src/node/protocol/membership.ts";
-import { readBlocks } from "../../../support/examples.ts";
-import { compileFolder } from "../../../support/page-programs.ts";
-import { projectPath } from "../../../support/source-tree.ts";
+import { readBlocks } from "../../../harness/examples.ts";
+import { compileFolder } from "../../../harness/page-programs.ts";
+import { projectPath } from "../../../harness/source-tree.ts";
 import { patience } from "../patience.ts";
 
 const blocks = readBlocks("docs/raft/state-machines.md");

@@ -7,8 +7,8 @@ import { join } from "node:path";
 import { text } from "node:stream/consumers";
 import { setTimeout as sleep } from "node:timers/promises";
 import { expect, test } from "vitest";
-import { startTestCluster } from "../../../support/test-cluster.ts";
-import { readBlocks } from "../../../support/examples.ts";
+import { startTestCluster } from "../../../harness/test-cluster.ts";
+import { readBlocks } from "../../../harness/examples.ts";
 
 test("the program of docs/reference/streams.md makes each write once while leaders change", async () => {
   const folder = mkdtempSync(join(tmpdir(), "durable-raft-stream-"));

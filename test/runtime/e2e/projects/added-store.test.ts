@@ -5,8 +5,8 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
 import { startCluster } from "../../../../src/tools/local/testing.ts";
-import { add, writeFiles } from "../../../support/added-project.ts";
-import { projectPath } from "../../../support/source-tree.ts";
+import { add, writeFiles } from "../../../harness/added-project.ts";
+import { projectPath } from "../../../harness/source-tree.ts";
 
 const settings = { main: "worker.js", compatibility_date: "2024-10-14" };
 const files = {

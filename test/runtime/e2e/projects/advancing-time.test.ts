@@ -7,7 +7,7 @@ import { join } from "node:path";
 import { afterAll, beforeAll, expect, onTestFinished, test, vi } from "vitest";
 import { bundleWorker } from "../../../../src/tools/local/bundle.ts";
 import { startCluster, type TestCluster } from "../../../../src/tools/local/testing.ts";
-import { projectPath } from "../../../support/source-tree.ts";
+import { projectPath } from "../../../harness/source-tree.ts";
 import { patience } from "../patience.ts";
 
 const [minute, day] = [60_000, 86_400_000];

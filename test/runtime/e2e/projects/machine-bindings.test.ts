@@ -6,7 +6,7 @@ import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
 import { startCluster } from "../../../../src/tools/local/testing.ts";
 import type { ObjectStatus } from "../../../../src/group/admin.ts";
-import { projectPath } from "../../../support/source-tree.ts";
+import { projectPath } from "../../../harness/source-tree.ts";
 
 const all = { RAFT_NODE: "KeyValueNode", BOOK: "BookNode", QUEUE: "QueueNode" };
 

@@ -2,7 +2,7 @@
 
 import { expect, onTestFinished, test } from "vitest";
 import { startWorkers } from "../../../../src/tools/local/local-worker.ts";
-import { steady } from "../../../support/steady-timing.ts";
+import { steady } from "../../../harness/steady-timing.ts";
 
 const objects = { WAITER: "Waiter", WRAPPED: "NamelessWrapped", EXTENDING: "NamelessExtending" };
 

@@ -5,7 +5,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { expect, onTestFinished, test, vi } from "vitest";
 import { startCluster, type TestCluster } from "../../../../src/tools/local/testing.ts";
-import { projectPath } from "../../../support/source-tree.ts";
+import { projectPath } from "../../../harness/source-tree.ts";
 
 async function start(nodeClass: string): Promise<TestCluster> {
   const folder = mkdtempSync(join(tmpdir(), "durable-raft-project-"));

@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { build } from "esbuild";
 import { expect, test } from "vitest";
 import { startWorkers } from "../../../../src/tools/local/local-worker.ts";
-import { projectPath } from "../../../support/source-tree.ts";
+import { projectPath } from "../../../harness/source-tree.ts";
 
 const contents = `import { replicate } from "durable-raft";
   export class Room extends replicate(class {}) {}

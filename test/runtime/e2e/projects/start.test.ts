@@ -7,7 +7,7 @@ import { join } from "node:path";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { findBrowser, launchBrowser } from "../../../../scripts/lib/browser.ts";
 import { recoveryConfirmation } from "../../../../src/node/protocol/membership.ts";
-import { projectPath } from "../../../support/source-tree.ts";
+import { projectPath } from "../../../harness/source-tree.ts";
 import { StartProcess } from "../start-process.ts";
 import { patience } from "../patience.ts";
 

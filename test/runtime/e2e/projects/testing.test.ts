@@ -9,7 +9,7 @@ import { jurisdictions } from "../../../../src/tools/config/defaults.ts";
 import { readProject } from "../../../../src/tools/local/project.ts";
 import { wranglerToml } from "../../../../src/tools/cli/init/wrangler-toml.ts";
 import { startCluster, type TestCluster } from "../../../../src/tools/local/testing.ts";
-import { projectPath } from "../../../support/source-tree.ts";
+import { projectPath } from "../../../harness/source-tree.ts";
 
 const counterBinding = '{ name = "COUNTERS", class_name = "Counter" }';
 const settings = wranglerToml("tested", { template: "store", layout: jurisdictions.eu })

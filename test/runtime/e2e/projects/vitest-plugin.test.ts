@@ -5,8 +5,8 @@ import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { build } from "esbuild";
 import { expect, onTestFinished, test } from "vitest";
-import { projectPath } from "../../../support/source-tree.ts";
-import { steady } from "../../../support/steady-timing.ts";
+import { projectPath } from "../../../harness/source-tree.ts";
+import { steady } from "../../../harness/steady-timing.ts";
 
 test("a test in the plugin makes schedules, alarms and effects due without waiting", async () => {
   mkdirSync(join(projectPath, ".wrangler"), { recursive: true });

@@ -14,10 +14,10 @@ import type { AddressInfo } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, beforeAll, describe, expect, onTestFinished, test, vi } from "vitest";
-import { type LocalCluster, startTestCluster } from "../../../support/test-cluster.ts";
+import { type LocalCluster, startTestCluster } from "../../../harness/test-cluster.ts";
 import { connect, RaftAdmin, type RaftClient } from "../../../../src/client/index.ts";
 import { maxKeyBytes } from "../../../../src/store/model/limits.ts";
-import { Raftctl } from "../../../support/raftctl.ts";
+import { Raftctl } from "../../../harness/raftctl.ts";
 import { patience } from "../patience.ts";
 
 const folder = mkdtempSync(join(tmpdir(), "durable-raft-effects-"));

@@ -13,8 +13,8 @@ import { afterAll, beforeAll, describe, expect, onTestFinished, test, vi } from 
 import { HttpUpstream } from "../../../../src/tools/cli/grpc/http-upstream.ts";
 import { createKeyPair, hasOpenssl } from "../../../tools/cli/grpc/certificates.ts";
 import { TestWorker } from "../../../group/test-worker.ts";
-import { CloudflareKv } from "../../../support/cloudflare-kv.ts";
-import { Raftctl } from "../../../support/raftctl.ts";
+import { CloudflareKv } from "../../../harness/cloudflare-kv.ts";
+import { Raftctl } from "../../../harness/raftctl.ts";
 
 const folder = mkdtempSync(join(tmpdir(), "durable-raft-habits-"));
 const worker = new TestWorker();

@@ -7,7 +7,7 @@ import { type KeyValue, txnJson } from "../../../../src/tools/cli/etcd/messages.
 import { CliError } from "../../../../src/tools/cli/exit.ts";
 import { parseTxn, type Request } from "../../../../src/tools/cli/txn-text.ts";
 import { type EtcdServer, startEtcd } from "../../../store/etcd/compare/etcd-server.ts";
-import { extent } from "../../../support/extent.ts";
+import { extent } from "../../../harness/extent.ts";
 
 const etcdctl = process.env["ETCDCTL"] ?? "etcdctl";
 /** The server is beside it. */

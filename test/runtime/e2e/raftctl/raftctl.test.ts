@@ -9,9 +9,9 @@ import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
 import { gunzipSync } from "node:zlib";
 import { afterAll, beforeAll, describe, expect, onTestFinished, test, vi } from "vitest";
-import { type LocalCluster, startTestCluster } from "../../../support/test-cluster.ts";
+import { type LocalCluster, startTestCluster } from "../../../harness/test-cluster.ts";
 import { type EtcdServer, isInstalled, startEtcd } from "../../../store/etcd/compare/etcd-server.ts";
-import { raftctlProgram } from "../../../support/raftctl.ts";
+import { raftctlProgram } from "../../../harness/raftctl.ts";
 import { patience } from "../patience.ts";
 import { needsToken } from "../../../../src/store/http/known-messages.ts";
 

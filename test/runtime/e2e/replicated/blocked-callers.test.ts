@@ -1,7 +1,7 @@
 /** Tests calls that several objects bundle, which need promises across requests that the workerd of vitest turns off. */
 
 import { expect, onTestFinished, test } from "vitest";
-import { startTestCluster } from "../../../support/test-cluster.ts";
+import { startTestCluster } from "../../../harness/test-cluster.ts";
 
 test("objects that call together in blockConcurrencyWhile all get their results", async () => {
   const objects = { ECHO: "Echo", CALLER: "Caller" };

@@ -5,7 +5,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, beforeAll, expect, test, vi } from "vitest";
 import { startCluster, type TestCluster } from "../../../../src/tools/local/testing.ts";
-import { projectPath } from "../../../support/source-tree.ts";
+import { projectPath } from "../../../harness/source-tree.ts";
 
 const source = `import { DurableObject } from "cloudflare:workers";
   import * as raft from ${JSON.stringify(join(projectPath, "src/index.ts"))};

@@ -4,8 +4,8 @@ import { afterAll, describe, expect, test } from "vitest";
 import { readDeployment } from "../../../../scripts/lib/deployment.ts";
 import { startWorkers } from "../../../../src/tools/local/local-worker.ts";
 import { Random } from "../../../simulation/core/random.ts";
-import type { Place } from "../../../support/places.ts";
-import { steady } from "../../../support/steady-timing.ts";
+import type { Place } from "../../../harness/places.ts";
+import { steady } from "../../../harness/steady-timing.ts";
 
 const miniflare = await startWorkers([
   {

@@ -3,7 +3,7 @@
 import { join } from "node:path";
 import { afterAll, expect, test, vi } from "vitest";
 import { startCluster } from "../../../../src/tools/local/testing.ts";
-import { isLong } from "../../../support/extent.ts";
+import { isLong } from "../../../harness/extent.ts";
 import type { RoomState } from "./moving-rooms/plain.ts";
 import { Writer } from "./moving-rooms/writer.ts";
 import { patience } from "../patience.ts";

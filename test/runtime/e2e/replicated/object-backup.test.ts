@@ -6,7 +6,7 @@ import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
 import { backUpAndRestore, backupWorker } from "../../../../scripts/bench/object-backup.ts";
 import { startLocalCluster } from "../../../../scripts/lib/local-cluster.ts";
-import { readBlocks } from "../../../support/examples.ts";
+import { readBlocks } from "../../../harness/examples.ts";
 
 test("the Worker of this test has the lines of the manual", () => {
   const example = readBlocks("docs/replicate/operations.md").find(({ heading }) => heading === "Back up an object");

@@ -13,7 +13,7 @@ import { Output } from "../../../../src/tools/cli/terminal/output.ts";
 import { prepareWords } from "../../../../src/tools/cli/words.ts";
 import { type ObjectState, RaftAdmin } from "../../../../src/client/index.ts";
 import { finding } from "../../../../src/deployment/health/findings.ts";
-import type { LocalCluster } from "../../../support/test-cluster.ts";
+import type { LocalCluster } from "../../../harness/test-cluster.ts";
 import { patience } from "../patience.ts";
 
 const folder = mkdtempSync(join(tmpdir(), "durable-raft-objects-"));

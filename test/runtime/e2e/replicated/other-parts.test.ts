@@ -12,7 +12,7 @@ import type { Effect } from "../../../../src/index.ts";
 import { startCluster, type TestCluster } from "../../../../src/tools/local/testing.ts";
 import { Random } from "../../../simulation/core/random.ts";
 import type { Way } from "../../workers/parts-worker.ts";
-import { projectPath } from "../../../support/source-tree.ts";
+import { projectPath } from "../../../harness/source-tree.ts";
 import { patience } from "../patience.ts";
 
 const folder = mkdtempSync(join(tmpdir(), "durable-raft-parts-"));

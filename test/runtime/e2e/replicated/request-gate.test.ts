@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { afterAll, afterEach, expect, test } from "vitest";
 import { startCluster } from "../../../../src/tools/local/testing.ts";
-import { steady } from "../../../support/steady-timing.ts";
+import { steady } from "../../../harness/steady-timing.ts";
 
 const cluster = await startCluster({ config: join(import.meta.dirname, "request-gate/wrangler.toml"), vars: steady });
 afterEach(() => cluster.heal());

@@ -9,8 +9,8 @@ import { afterAll, beforeAll, expect, test, vi } from "vitest";
 import { readDeployment } from "../../../../scripts/lib/deployment.ts";
 import { bundle, bundleWorker } from "../../../../src/tools/local/bundle.ts";
 import { startWorkers } from "../../../../src/tools/local/local-worker.ts";
-import { places } from "../../../support/places.ts";
-import { steady } from "../../../support/steady-timing.ts";
+import { places } from "../../../harness/places.ts";
+import { steady } from "../../../harness/steady-timing.ts";
 import type { Order, Turn } from "../../workers/ways-out-worker.ts";
 import { patience } from "../patience.ts";
 

@@ -3,8 +3,8 @@
 import { join } from "node:path";
 import { afterAll, test } from "vitest";
 import { startCluster } from "../../../../src/tools/local/testing.ts";
-import { projectPath } from "../../../support/source-tree.ts";
-import { visit } from "../../../support/visitor.ts";
+import { projectPath } from "../../../harness/source-tree.ts";
+import { visit } from "../../../harness/visitor.ts";
 import { patience as usualPatience } from "../patience.ts";
 
 const cluster = await startCluster({ config: join(projectPath, "test/runtime/workers/departure.toml"), onLog() {} });

@@ -2,7 +2,7 @@
 
 import { connect } from "node:net";
 import { afterAll, beforeAll, expect, test } from "vitest";
-import { type LocalCluster, startTestCluster } from "../../../support/test-cluster.ts";
+import { type LocalCluster, startTestCluster } from "../../../harness/test-cluster.ts";
 
 let cluster: LocalCluster;
 

@@ -3,7 +3,7 @@
 import { connect } from "node:net";
 import { setTimeout as sleep } from "node:timers/promises";
 import { afterAll, beforeAll, expect, test } from "vitest";
-import { type LocalCluster, startTestCluster } from "../../../support/test-cluster.ts";
+import { type LocalCluster, startTestCluster } from "../../../harness/test-cluster.ts";
 import { Random } from "../../../simulation/core/random.ts";
 import { patience } from "../patience.ts";
 

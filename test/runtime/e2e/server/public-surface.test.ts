@@ -1,7 +1,7 @@
 /** Tests that internal paths of nodes and test routes are unreachable from outside. */
 
 import { afterAll, beforeAll, expect, test } from "vitest";
-import { type LocalCluster, startTestCluster } from "../../../support/test-cluster.ts";
+import { type LocalCluster, startTestCluster } from "../../../harness/test-cluster.ts";
 import { internalHeader, internalPath } from "../../../../src/node/protocol/calls.ts";
 
 let cluster: LocalCluster;

@@ -4,7 +4,7 @@ import { test } from "vitest";
 import { repeat } from "../../../../scripts/bench/calls/loads.ts";
 import type { Statement } from "../../../../scripts/bench/calls/meter.ts";
 import { startMetered } from "../../../../scripts/bench/calls/metered-worker.ts";
-import { projectPath } from "../../../support/source-tree.ts";
+import { projectPath } from "../../../harness/source-tree.ts";
 
 const soonCompacted = { RAFT_HISTORY: { keepRevisions: 40 }, RAFT_LOG: { keepEntries: 40 } };
 /** Some tables never have more rows than these, such as a node's state. The calls fill the others beyond that. */

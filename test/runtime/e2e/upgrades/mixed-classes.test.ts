@@ -6,10 +6,10 @@ import { join } from "node:path";
 import { afterAll, expect, onTestFinished, test } from "vitest";
 import { readDeployment } from "../../../../scripts/lib/deployment.ts";
 import { startWorkers } from "../../../../src/tools/local/local-worker.ts";
-import { unpack } from "../../../released/bundle.ts";
-import { previousRelease } from "../../../released/nodes.ts";
-import { projectPath } from "../../../support/source-tree.ts";
-import { steady } from "../../../support/steady-timing.ts";
+import { unpack } from "../../../releases/bundle.ts";
+import { previousRelease } from "../../../releases/nodes.ts";
+import { projectPath } from "../../../harness/source-tree.ts";
+import { steady } from "../../../harness/steady-timing.ts";
 
 const folder = mkdtempSync(join(tmpdir(), "durable-raft-mixed-"));
 const paths = {

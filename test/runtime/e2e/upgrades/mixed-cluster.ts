@@ -11,10 +11,10 @@ import { Network } from "../../chaos/network.ts";
 import { type NodeServer, type NodeSettings, serveNode } from "../../chaos/node-server.ts";
 import { settingsOf } from "../../chaos/node-settings.ts";
 import { callAny, untilReady } from "../../chaos/serving-nodes.ts";
-import { bundleReleased } from "../../../released/bundle.ts";
+import { bundleReleased } from "../../../releases/bundle.ts";
 import { Random } from "../../../simulation/core/random.ts";
 import { Leaderships } from "../../smoke/leaderships.ts";
-import { indexStatement } from "../../../support/store-content.ts";
+import { indexStatement } from "../../../harness/store-content.ts";
 import { patience } from "../patience.ts";
 
 export type Release = "released" | "present";

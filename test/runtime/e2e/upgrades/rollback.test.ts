@@ -8,10 +8,10 @@ import { afterAll, expect, test } from "vitest";
 import { WebSocket } from "ws";
 import { connect } from "../../../../src/client/index.ts";
 import { existingHistory } from "../../../../src/tools/config/defaults.ts";
-import { writeApplication } from "../../../released/bundle.ts";
-import { previousRelease } from "../../../released/nodes.ts";
-import { projectPath } from "../../../support/source-tree.ts";
-import { type LocalCluster, startTestCluster } from "../../../support/test-cluster.ts";
+import { writeApplication } from "../../../releases/bundle.ts";
+import { previousRelease } from "../../../releases/nodes.ts";
+import { projectPath } from "../../../harness/source-tree.ts";
+import { type LocalCluster, startTestCluster } from "../../../harness/test-cluster.ts";
 import { patience } from "../patience.ts";
 
 const folder = mkdtempSync(join(tmpdir(), "durable-raft-rollback-"));

@@ -8,7 +8,7 @@ import { readDeployment } from "../../../../scripts/lib/deployment.ts";
 import { bundle } from "../../../../src/tools/local/bundle.ts";
 import { startWorkers } from "../../../../src/tools/local/local-worker.ts";
 import { calmTiming } from "../../../../src/tools/local/calm-timing.ts";
-import { unpack } from "../../../released/bundle.ts";
+import { unpack } from "../../../releases/bundle.ts";
 
 /** A single voter keeps its instance on a busy machine, so the tests can count the starts. */
 const variables = {

@@ -12,7 +12,7 @@ import { restApi } from "../../chaos/rest-api.ts";
 import { restWatch } from "../../chaos/rest-watch.ts";
 import { checkRun, checkLocks, checkWatchers } from "../../chaos/verdict.ts";
 import { Watcher } from "../../chaos/watchers.ts";
-import { previousRelease } from "../../../released/nodes.ts";
+import { previousRelease } from "../../../releases/nodes.ts";
 import { Random } from "../../../simulation/core/random.ts";
 import { CountingClient } from "../counting-client.ts";
 import { MixedCluster, type Release } from "./mixed-cluster.ts";

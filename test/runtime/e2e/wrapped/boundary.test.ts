@@ -4,8 +4,8 @@ import { expect, onTestFinished, test } from "vitest";
 import { readDeployment } from "../../../../scripts/lib/deployment.ts";
 import { startWorkers } from "../../../../src/tools/local/local-worker.ts";
 import { Random } from "../../../simulation/core/random.ts";
-import { isLong } from "../../../support/extent.ts";
-import { steady } from "../../../support/steady-timing.ts";
+import { isLong } from "../../../harness/extent.ts";
+import { steady } from "../../../harness/steady-timing.ts";
 import { drawCrossings, refusalOf } from "./boundary/crossings.ts";
 
 const { compatibilityDate, compatibilityFlags } = readDeployment();

@@ -4,8 +4,8 @@ import { afterAll, expect, test } from "vitest";
 import { readDeployment } from "../../../../scripts/lib/deployment.ts";
 import { startWorkers } from "../../../../src/tools/local/local-worker.ts";
 import { Random } from "../../../simulation/core/random.ts";
-import { seeds } from "../../../support/extent.ts";
-import { steady } from "../../../support/steady-timing.ts";
+import { seeds } from "../../../harness/extent.ts";
+import { steady } from "../../../harness/steady-timing.ts";
 import { drawStory, tables } from "./foreign-keys/story.ts";
 
 const { compatibilityDate, compatibilityFlags } = readDeployment();

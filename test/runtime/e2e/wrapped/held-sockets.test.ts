@@ -5,7 +5,7 @@ import { afterAll, describe, expect, test, vi } from "vitest";
 import { WebSocket } from "ws";
 import { control } from "../../../../src/tools/local/control.ts";
 import { startCluster } from "../../../../src/tools/local/testing.ts";
-import { steady } from "../../../support/steady-timing.ts";
+import { steady } from "../../../harness/steady-timing.ts";
 import { patience } from "../patience.ts";
 
 const cluster = await startCluster({

@@ -3,8 +3,8 @@
 import { join } from "node:path";
 import { afterAll, afterEach, expect, onTestFinished, test } from "vitest";
 import { startCluster } from "../../../../src/tools/local/testing.ts";
-import { steady } from "../../../support/steady-timing.ts";
-import { projectPath } from "../../../support/source-tree.ts";
+import { steady } from "../../../harness/steady-timing.ts";
+import { projectPath } from "../../../harness/source-tree.ts";
 import { patience } from "../patience.ts";
 
 const logged: string[] = [];

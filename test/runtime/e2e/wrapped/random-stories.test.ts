@@ -3,8 +3,8 @@
 import { join } from "node:path";
 import { expect, test } from "vitest";
 import { startCluster } from "../../../../src/tools/local/testing.ts";
-import { isLong, seeds } from "../../../support/extent.ts";
-import { steady } from "../../../support/steady-timing.ts";
+import { isLong, seeds } from "../../../harness/extent.ts";
+import { steady } from "../../../harness/steady-timing.ts";
 import { drawnMembers, membersOf } from "./random-stories/drawn.ts";
 import { drawChapters } from "./random-stories/story.ts";
 import { type Config, tellStories } from "./random-stories/tell.ts";

@@ -3,7 +3,7 @@
 import { afterAll, expect, test } from "vitest";
 import { readDeployment } from "../../../../scripts/lib/deployment.ts";
 import { startWorkers } from "../../../../src/tools/local/local-worker.ts";
-import { steady } from "../../../support/steady-timing.ts";
+import { steady } from "../../../harness/steady-timing.ts";
 
 const { compatibilityDate, compatibilityFlags } = readDeployment();
 const miniflare = await startWorkers([

@@ -7,8 +7,8 @@ import * as fc from "fast-check";
 import { afterAll, expect, test } from "vitest";
 import { readDeployment } from "../../../../scripts/lib/deployment.ts";
 import { startWorkers } from "../../../../src/tools/local/local-worker.ts";
-import { extent } from "../../../support/extent.ts";
-import { steady } from "../../../support/steady-timing.ts";
+import { extent } from "../../../harness/extent.ts";
+import { steady } from "../../../harness/steady-timing.ts";
 import { type BodyPlan, bodyKinds, readings, type ResponsePlan } from "./same-fetch/plans.ts";
 import type { Exchange, Story } from "./same-fetch/worker.ts";
 

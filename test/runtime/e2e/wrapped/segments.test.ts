@@ -7,7 +7,7 @@ import { startWorkers } from "../../../../src/tools/local/local-worker.ts";
 import type { Step } from "../../workers/wrapped-classes.ts";
 import type { Order } from "../../workers/wrapped-worker.ts";
 import type { ObjectStatus } from "../../../../src/group/admin.ts";
-import { unhurried } from "../../../support/steady-timing.ts";
+import { unhurried } from "../../../harness/steady-timing.ts";
 import { patience } from "../patience.ts";
 
 type Remote = (action: string, ...steps: Step[]) => Promise<unknown>;

@@ -4,9 +4,9 @@ import { newHttpBatchRpcSession } from "capnweb";
 import { afterAll, expect, test } from "vitest";
 import { readDeployment } from "../../../../scripts/lib/deployment.ts";
 import { startWorkers } from "../../../../src/tools/local/local-worker.ts";
-import { erasingStep } from "../../../support/erasing-step.ts";
-import { libraryMethods } from "../../../support/library-methods.ts";
-import { steady } from "../../../support/steady-timing.ts";
+import { erasingStep } from "../../../harness/erasing-step.ts";
+import { libraryMethods } from "../../../harness/library-methods.ts";
+import { steady } from "../../../harness/steady-timing.ts";
 
 const { compatibilityDate, compatibilityFlags } = readDeployment();
 const miniflare = await startWorkers([

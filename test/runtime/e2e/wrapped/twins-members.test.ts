@@ -3,7 +3,7 @@
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
-import { projectPath } from "../../../support/source-tree.ts";
+import { projectPath } from "../../../harness/source-tree.ts";
 import { drawnMembers } from "./random-stories/drawn.ts";
 import { callerMembers } from "./twins/caller-stories.ts";
 import { attempts, harmless, refusals } from "./twins/differences.ts";

@@ -3,7 +3,7 @@
 import { afterAll, expect, onTestFinished, test } from "vitest";
 import { readDeployment } from "../../../../scripts/lib/deployment.ts";
 import { startWorkers } from "../../../../src/tools/local/local-worker.ts";
-import { steady } from "../../../support/steady-timing.ts";
+import { steady } from "../../../harness/steady-timing.ts";
 import type { stories } from "./twins/stories.ts";
 
 const classes = [

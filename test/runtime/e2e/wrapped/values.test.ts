@@ -3,9 +3,9 @@
 import * as fc from "fast-check";
 import { afterAll, describe, expect, test } from "vitest";
 import { startWorkers } from "../../../../src/tools/local/local-worker.ts";
-import { isLong } from "../../../support/extent.ts";
-import { type Place, places } from "../../../support/places.ts";
-import { steady } from "../../../support/steady-timing.ts";
+import { isLong } from "../../../harness/extent.ts";
+import { type Place, places } from "../../../harness/places.ts";
+import { steady } from "../../../harness/steady-timing.ts";
 import { errors, onlyThrown, others, type Sample } from "./values/samples.ts";
 
 const settings = {

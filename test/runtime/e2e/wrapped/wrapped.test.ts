@@ -5,7 +5,7 @@ import { afterAll, beforeAll, expect, test } from "vitest";
 import { readDeployment } from "../../../../scripts/lib/deployment.ts";
 import { startWorkers } from "../../../../src/tools/local/local-worker.ts";
 import { Random } from "../../../simulation/core/random.ts";
-import { steady } from "../../../support/steady-timing.ts";
+import { steady } from "../../../harness/steady-timing.ts";
 import type { Step } from "../../workers/wrapped-classes.ts";
 import type { Order } from "../../workers/wrapped-worker.ts";
 import { patience } from "../patience.ts";

@@ -2,11 +2,11 @@
 
 import type { Sql, SqlCursor, SqlRow, SqlValue } from "../../../../src/support/sql/sql.ts";
 import type { StateMachine } from "../../../../src/node/state-machine.ts";
-import { content } from "../../../support/store-content.ts";
+import { content } from "../../../harness/store-content.ts";
 import { SqlSnapshots } from "../../../../src/node/snapshot/sql-snapshots.ts";
 import { SqlNodeStorage } from "../../../../src/node/storage/sql-storage.ts";
 import { MembershipStorage } from "../../../../src/node/membership/membership-storage.ts";
-import { NodeSql } from "../../../support/node-sql.ts";
+import { NodeSql } from "../../../harness/node-sql.ts";
 import type { DiskEngine, Founding, OpenedNode } from "./engine.ts";
 import type { DurableImage } from "./durable-image.ts";
 

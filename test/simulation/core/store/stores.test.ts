@@ -4,7 +4,7 @@ import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { KeyValueMachine } from "../../../../src/store/machine/machine.ts";
 import type { StateMachine } from "../../../../src/node/state-machine.ts";
-import { NodeSql } from "../../../support/node-sql.ts";
+import { NodeSql } from "../../../harness/node-sql.ts";
 import { Cells } from "../disk/cells.ts";
 import { keyValueLanguage } from "./key-value-store.ts";
 import type { StoreLanguage, Write } from "./language.ts";

@@ -1,7 +1,7 @@
 /** Checks what the shipped client has promised to the programs that called it. */
 
 import { connect } from "../../../../src/client/index.ts";
-import { checkWorkload } from "../../../calls/workload.ts";
+import { checkWorkload } from "../../../harness/workloads/workload.ts";
 import { demand } from "../breach.ts";
 import { requestsOf } from "../record.ts";
 import type { SimulatedSystem } from "../simulated-system.ts";

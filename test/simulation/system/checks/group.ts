@@ -5,7 +5,7 @@ import { majority } from "../../../../src/raft/quorum.ts";
 import type { Node } from "../../../../src/node/node.ts";
 import { demand } from "../breach.ts";
 import type { SimulatedSystem } from "../simulated-system.ts";
-import { storeHash } from "../../../support/store-hash.ts";
+import { storeHash } from "../../../harness/store-hash.ts";
 
 interface Member {
   readonly id: string;

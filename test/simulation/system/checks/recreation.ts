@@ -1,6 +1,6 @@
 /** Checks that the creation of a group after its deletion ends, and that the group keeps what it has acknowledged. */
 
-import { storeHash } from "../../../support/store-hash.ts";
+import { storeHash } from "../../../harness/store-hash.ts";
 import { demand } from "../breach.ts";
 import { describe, isDone, type RecordedRequest, requestsOf } from "../record.ts";
 import type { SimulatedSystem } from "../simulated-system.ts";

@@ -1,8 +1,8 @@
 /** Programs that call `update`, `transaction`, `limit`, `withLock`, `withPermit` and `once` with the shipped client. */
 
-import { sleep } from "../../../calls/caller.ts";
-import { compete } from "../../../calls/workload.ts";
-import { workloadKinds } from "../../../calls/workloads.ts";
+import { sleep } from "../../../harness/workloads/caller.ts";
+import { compete } from "../../../harness/workloads/workload.ts";
+import { workloadKinds } from "../../../harness/workloads/workloads.ts";
 import { begin, type StepKind } from "./step-kind.ts";
 
 /** Leases keep a group active, and with the usual timing its heartbeats would take most of a run's time. */

@@ -1,7 +1,7 @@
 /** A step in which a node with a watch applies changes together with their compaction. */
 
 import type { Random } from "../../core/random.ts";
-import { EventReader } from "../../../support/event-reader.ts";
+import { EventReader } from "../../../harness/event-reader.ts";
 import { Breach } from "../breach.ts";
 import type { Client } from "../client.ts";
 import type { SimulatedSystem } from "../simulated-system.ts";

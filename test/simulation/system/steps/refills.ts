@@ -1,7 +1,7 @@
 /** Clients that clear some keys and fill them again, in a batch or over a stream, and repeat the whole sequence. */
 
 import type { Random } from "../../core/random.ts";
-import { writeAll } from "../../../support/stream-writer.ts";
+import { writeAll } from "../../../harness/stream-writer.ts";
 import { Breach } from "../breach.ts";
 import type { Client } from "../client.ts";
 import type { Json } from "../record.ts";

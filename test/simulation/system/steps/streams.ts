@@ -1,7 +1,7 @@
 /** Clients that write over streams of commands, and continue when their stream ends. */
 
 import type { Random } from "../../core/random.ts";
-import { UnknownOutcomeError, writeAll } from "../../../support/stream-writer.ts";
+import { UnknownOutcomeError, writeAll } from "../../../harness/stream-writer.ts";
 import type { Client } from "../client.ts";
 import type { SimulatedSystem } from "../simulated-system.ts";
 import { refillSteps } from "./refills.ts";

@@ -5,7 +5,7 @@ import { exactlyOnce } from "../../../../src/machines/exactly-once/exactly-once.
 import { raftGroup, replicate } from "../../../../src/index.ts";
 import type { Env } from "../../../../src/support/settings/env.ts";
 import { Random } from "../../core/random.ts";
-import { seeds } from "../../../support/extent.ts";
+import { seeds } from "../../../harness/extent.ts";
 import { decode, journal, nodeClassOf } from "../machines/scene.ts";
 import { play } from "../world.ts";
 import { Bucket, dayMs, PlainRoom, Room, Rooms } from "./backed-up-rooms.ts";

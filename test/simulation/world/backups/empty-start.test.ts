@@ -3,7 +3,7 @@
 import { expect, test } from "vitest";
 import { FakeBucket } from "../../../store/backup/fake-bucket.ts";
 import { Random } from "../../core/random.ts";
-import { isLong, seeds } from "../../../support/extent.ts";
+import { isLong, seeds } from "../../../harness/extent.ts";
 import { day, inProject, type Reply, type World } from "../world.ts";
 
 const groups = ["default", "shop"];

@@ -8,7 +8,7 @@
 import assert from "node:assert/strict";
 import { expect, test } from "vitest";
 import { Random } from "../../core/random.ts";
-import { seeds } from "../../../support/extent.ts";
+import { seeds } from "../../../harness/extent.ts";
 import { day, hour } from "../world.ts";
 import { type Kept, keysWith, kinds, lose, withKept } from "./kept-groups.ts";
 

@@ -10,7 +10,7 @@ import { Registry } from "../../../../src/group/backups/registry.ts";
 import { replicate } from "../../../../src/index.ts";
 import { FakeBucket, temporaryErrors } from "../../../store/backup/fake-bucket.ts";
 import { Random } from "../../core/random.ts";
-import { isLong } from "../../../support/extent.ts";
+import { isLong } from "../../../harness/extent.ts";
 import { PlainRoom, Room, Rooms } from "./backed-up-rooms.ts";
 import { day, hour, inProject, minute, play, type World } from "../world.ts";
 

@@ -9,7 +9,7 @@ import { createApp } from "../../../../src/deployment/app.ts";
 import { runObjectBackups } from "../../../../src/deployment/object-backups/schedule.ts";
 import { classFindings } from "../../../../src/deployment/health/class-findings.ts";
 import { Random } from "../../core/random.ts";
-import { seeds } from "../../../support/extent.ts";
+import { seeds } from "../../../harness/extent.ts";
 import { decode, ids, inScene, journal, type NodeClass, nodeClassOf, releasedBase, Scene } from "../machines/scene.ts";
 import { Bucket, dayMs } from "./backed-up-rooms.ts";
 

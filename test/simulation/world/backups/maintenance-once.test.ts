@@ -3,7 +3,7 @@
 import { expect, test } from "vitest";
 import { fakeBucket } from "../../../store/backup/fake-bucket.ts";
 import { Random } from "../../core/random.ts";
-import { isLong } from "../../../support/extent.ts";
+import { isLong } from "../../../harness/extent.ts";
 import { AppWorker } from "../app-worker.ts";
 import { loadBinding } from "../transports.ts";
 import { atSite, newGroup, withToken } from "../moves/scene.ts";

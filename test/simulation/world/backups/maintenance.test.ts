@@ -3,7 +3,7 @@
 import { describe, expect, test } from "vitest";
 import { refuseInMaintenance } from "../../../../src/group/base/maintenance.ts";
 import type { Env } from "../../../../src/support/settings/env.ts";
-import { isLong } from "../../../support/extent.ts";
+import { isLong } from "../../../harness/extent.ts";
 import { Chat, deployMaintenance, type Kind, kinds, listenTo, PlainRoom, replicated } from "../upgrades/chat.ts";
 import { User } from "../user.ts";
 import { day, hour, inWorld, minute, play, usualSettings } from "../world.ts";

@@ -2,9 +2,9 @@
 
 import { expect, test } from "vitest";
 import { KeyValueNode } from "../../../../src/store/node.ts";
-import { loadRelease, previousRelease } from "../../../released/nodes.ts";
+import { loadRelease, previousRelease } from "../../../releases/nodes.ts";
 import { Random } from "../../core/random.ts";
-import { isLong } from "../../../support/extent.ts";
+import { isLong } from "../../../harness/extent.ts";
 import { day, hour, inProject, minute, type World } from "../world.ts";
 
 const previous = await loadRelease(previousRelease);

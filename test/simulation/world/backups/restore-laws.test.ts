@@ -2,10 +2,10 @@
 
 import { expect, test } from "vitest";
 import { type ObjectAdmin, Replicated, replicate } from "../../../../src/index.ts";
-import { loadReplicated } from "../../../released/nodes.ts";
+import { loadReplicated } from "../../../releases/nodes.ts";
 import { exactRows } from "../../../classes/copies.ts";
 import { Random } from "../../core/random.ts";
-import { isLong } from "../../../support/extent.ts";
+import { isLong } from "../../../harness/extent.ts";
 import { play } from "../world.ts";
 import { PlainRoom, Rooms } from "./backed-up-rooms.ts";
 

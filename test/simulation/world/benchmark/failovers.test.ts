@@ -3,7 +3,7 @@
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
-import { extent, isLong } from "../../../support/extent.ts";
+import { extent, isLong } from "../../../harness/extent.ts";
 import { deploy, figures, fiveVoters } from "../figures/failovers.ts";
 
 test.each(figures.map((figure) => [figure.name, figure] as const))(

@@ -1,7 +1,7 @@
 /** The invariants of `update`, `transaction`, `limit`, `withPermit` and `once` under faults. */
 
 import { describe, expect, test } from "vitest";
-import { extent } from "../../../support/extent.ts";
+import { extent } from "../../../harness/extent.ts";
 import { inScene } from "./calls-scene.ts";
 
 const seeds = Array.from(

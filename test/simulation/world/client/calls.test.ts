@@ -3,7 +3,7 @@
 import { AsyncLocalStorage } from "node:async_hooks";
 import { expect, test } from "vitest";
 import type { Transaction, TransactionListOptions } from "../../../../src/client/index.ts";
-import { extent } from "../../../support/extent.ts";
+import { extent } from "../../../harness/extent.ts";
 import { inScene } from "./calls-scene.ts";
 
 const fail = (): never => {

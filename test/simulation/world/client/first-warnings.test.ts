@@ -3,7 +3,7 @@
 import { expect, test, vi } from "vitest";
 import { z } from "zod";
 import type { RaftClient, Transaction } from "../../../../src/client/index.ts";
-import { withoutAsyncStorage } from "../../../support/without-async-storage.ts";
+import { withoutAsyncStorage } from "../../../harness/without-async-storage.ts";
 import { onStage } from "../stage.ts";
 
 /** An isolate prints each warning once, so the work gets a new one. */

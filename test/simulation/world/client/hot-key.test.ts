@@ -4,7 +4,7 @@ import { AsyncLocalStorage } from "node:async_hooks";
 import { expect, test } from "vitest";
 import { type RaftBinding, type RaftClient, remove, skip, type Transaction } from "../../../../src/client/index.ts";
 import { bindingUrl } from "../../../../src/client/transport/http.ts";
-import { extent } from "../../../support/extent.ts";
+import { extent } from "../../../harness/extent.ts";
 import type { AppWorker } from "../app-worker.ts";
 import { inScene } from "./calls-scene.ts";
 import { adders, rush } from "./hot-key.ts";

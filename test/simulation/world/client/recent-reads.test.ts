@@ -3,7 +3,7 @@
 import { runInNewContext } from "node:vm";
 import { expect, test } from "vitest";
 import type { RaftClient } from "../../../../src/client/index.ts";
-import { readBlocks } from "../../../support/examples.ts";
+import { readBlocks } from "../../../harness/examples.ts";
 import type { Client } from "../../system/client.ts";
 import { readFlag, recent, watchDelaysMs } from "../figures/flags.ts";
 import { every, restMs } from "../benchmark/scenes.ts";

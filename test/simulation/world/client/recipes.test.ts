@@ -8,8 +8,8 @@ import { filesOf } from "../../../../docs/examples/files/files.ts";
 import { type Job, queueOf } from "../../../../docs/examples/jobs/queue.ts";
 import { type RaftClient, RaftAdmin, RaftError } from "../../../../src/client/index.ts";
 import { fakeBucket } from "../../../store/backup/fake-bucket.ts";
-import { readBlocks } from "../../../support/examples.ts";
-import { extent, seeds } from "../../../support/extent.ts";
+import { readBlocks } from "../../../harness/examples.ts";
+import { extent, seeds } from "../../../harness/extent.ts";
 import { inScene, Scene } from "./calls-scene.ts";
 import { day, hour, inProject, minute } from "../world.ts";
 

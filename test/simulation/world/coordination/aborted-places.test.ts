@@ -3,7 +3,7 @@
 import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { connect, type Fetch, type RaftClient } from "../../../../src/client/index.ts";
-import { isLong } from "../../../support/extent.ts";
+import { isLong } from "../../../harness/extent.ts";
 import { exchange } from "../../system/exchange.ts";
 import { inProject, type World } from "../world.ts";
 

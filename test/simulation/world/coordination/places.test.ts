@@ -1,7 +1,7 @@
 /** Locks, permits and `once` in an aged group, under overload and with visitors that leave. */
 
 import { expect, test } from "vitest";
-import { isLong } from "../../../support/extent.ts";
+import { isLong } from "../../../harness/extent.ts";
 import { holds, type Rush, rush } from "./rush.ts";
 import { onStage } from "../stage.ts";
 import type { World } from "../world.ts";

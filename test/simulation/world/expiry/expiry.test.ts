@@ -4,7 +4,7 @@ import { describe, expect, test } from "vitest";
 import { ClusterClient } from "../../../../src/group/client/cluster-client.ts";
 import { groupTarget } from "../../../../src/group/base/target.ts";
 import { internalPath } from "../../../../src/node/protocol/calls.ts";
-import { isLong, seeds } from "../../../support/extent.ts";
+import { isLong, seeds } from "../../../harness/extent.ts";
 import { day, hour, inProject, minute, type World } from "../world.ts";
 import { inRequest, type Kind, kinds, libraries, type Library, placesOf } from "./customers.ts";
 

@@ -2,7 +2,7 @@
 
 import { expect, test } from "vitest";
 import { Random } from "../../core/random.ts";
-import { seeds } from "../../../support/extent.ts";
+import { seeds } from "../../../harness/extent.ts";
 import { begin, restMs, served } from "../benchmark/scenes.ts";
 import { User } from "../user.ts";
 import { inWorld, type World } from "../world.ts";

@@ -1,8 +1,8 @@
 /** Tests groups that rest, and regions that fail, on the map and in virtual time. */
 
 import { describe, expect, test } from "vitest";
-import { loadRelease, previousRelease } from "../../../released/nodes.ts";
-import { extent } from "../../../support/extent.ts";
+import { loadRelease, previousRelease } from "../../../releases/nodes.ts";
+import { extent } from "../../../harness/extent.ts";
 import { PlatformError } from "../../system/exchange.ts";
 import type { Delivery, Passage } from "../../system/network.ts";
 import { costs } from "../benchmark/costs.ts";

@@ -1,7 +1,7 @@
 /** Tests watches and stale reads at a group of five voters while two of them hang. */
 
 import { expect, test } from "vitest";
-import { seeds } from "../../../support/extent.ts";
+import { seeds } from "../../../harness/extent.ts";
 import { begin, served } from "../benchmark/scenes.ts";
 import { User } from "../user.ts";
 import { inWorld } from "../world.ts";

@@ -9,7 +9,7 @@ import type { Sql } from "../../../../src/support/sql/sql.ts";
 import type { StateMachine } from "../../../../src/node/state-machine.ts";
 import { fakeBucket } from "../../../store/backup/fake-bucket.ts";
 import { Random } from "../../core/random.ts";
-import { seeds } from "../../../support/extent.ts";
+import { seeds } from "../../../harness/extent.ts";
 import type { Rule } from "../../system/network.ts";
 import { decode, encode, ids, inScene, journal, nodeClassOf, Scene } from "../machines/scene.ts";
 import { activeObjects } from "../rest.ts";

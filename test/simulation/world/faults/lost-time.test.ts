@@ -3,7 +3,7 @@
 import { expect, test } from "vitest";
 import { KeyValueNode } from "../../../../src/store/node.ts";
 import { profiles } from "../../../../src/support/settings/timing.ts";
-import { loadRelease } from "../../../released/nodes.ts";
+import { loadRelease } from "../../../releases/nodes.ts";
 import { epochMs } from "../../system/timeline.ts";
 import { day, hour, inProject, minute, type World } from "../world.ts";
 

@@ -1,7 +1,7 @@
 /** A month in production: daily deploys and a regional fault every other day leave no trace. */
 
 import { assert, expect, test } from "vitest";
-import { extent } from "../../../support/extent.ts";
+import { extent } from "../../../harness/extent.ts";
 import { epochMs } from "../../system/timeline.ts";
 import { dollarsOf } from "../meter.ts";
 import { day, hour, inProject, minute, type Reply, type World } from "../world.ts";

@@ -1,7 +1,7 @@
 /** Tests resting groups whose nodes or callers can reach only some of the others. */
 
 import { describe, expect, test } from "vitest";
-import { extent, isLong } from "../../../support/extent.ts";
+import { extent, isLong } from "../../../harness/extent.ts";
 import type { Passage } from "../../system/network.ts";
 import { begin, every, restMs, served } from "../benchmark/scenes.ts";
 import { User } from "../user.ts";

@@ -1,7 +1,7 @@
 /** Tests a bare majority of seven voters beside a leader that is heard now and then. */
 
 import { expect, test } from "vitest";
-import { extent, seeds } from "../../../support/extent.ts";
+import { extent, seeds } from "../../../harness/extent.ts";
 import type { Region } from "../map.ts";
 import { begin, every } from "../benchmark/scenes.ts";
 import { User } from "../user.ts";

@@ -10,7 +10,7 @@ import { recoveryConfirmation } from "../../../../src/node/protocol/membership.t
 import type { Sql } from "../../../../src/support/sql/sql.ts";
 import type { StateMachine } from "../../../../src/node/state-machine.ts";
 import { Random } from "../../core/random.ts";
-import { extent, seeds } from "../../../support/extent.ts";
+import { extent, seeds } from "../../../harness/extent.ts";
 import { type Caller, decode, encode, ids, inScene, journal, nodeClassOf, Scene } from "./scene.ts";
 
 const confirmed = { confirm: recoveryConfirmation } as const;

@@ -7,7 +7,7 @@ import { exactlyOnce } from "../../../../src/machines/exactly-once/exactly-once.
 import type { Sql } from "../../../../src/support/sql/sql.ts";
 import type { StateMachine } from "../../../../src/node/state-machine.ts";
 import { Random } from "../../core/random.ts";
-import { seeds } from "../../../support/extent.ts";
+import { seeds } from "../../../harness/extent.ts";
 import { decode, encode, ids, inScene, type NodeClass, nodeClassOf, Scene } from "./scene.ts";
 
 /** Each has the table `t`, with the columns `id` and `v`. */

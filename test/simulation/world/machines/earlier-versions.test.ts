@@ -8,7 +8,7 @@ import type { Sql } from "../../../../src/support/sql/sql.ts";
 import type { StateMachine } from "../../../../src/node/state-machine.ts";
 import { FakeBucket } from "../../../store/backup/fake-bucket.ts";
 import { Random } from "../../core/random.ts";
-import { seeds } from "../../../support/extent.ts";
+import { seeds } from "../../../harness/extent.ts";
 import { Crashing, decode, encode, ids, inScene, type NodeClass, nodeClassOf, releasedBase } from "./scene.ts";
 
 const confirmed = { confirm: recoveryConfirmation } as const;

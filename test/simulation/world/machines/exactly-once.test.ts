@@ -7,7 +7,7 @@ import { allTables, exactlyOnce } from "../../../../src/machines/exactly-once/ex
 import { raftGroup } from "../../../../src/machines/caller/group.ts";
 import type { Sql } from "../../../../src/support/sql/sql.ts";
 import type { CommittedCommand, StateMachine } from "../../../../src/node/state-machine.ts";
-import { previousRelease } from "../../../released/nodes.ts";
+import { previousRelease } from "../../../releases/nodes.ts";
 import { playStories } from "./ledger.ts";
 import { type Caller, decode, encode, ids, inScene, journal, nodeClassOf, releasedBase, Scene } from "./scene.ts";
 

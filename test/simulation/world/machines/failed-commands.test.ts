@@ -6,7 +6,7 @@ import { exactlyOnce } from "../../../../src/machines/exactly-once/exactly-once.
 import type { Sql } from "../../../../src/support/sql/sql.ts";
 import type { StateMachine } from "../../../../src/node/state-machine.ts";
 import { Random } from "../../core/random.ts";
-import { seeds } from "../../../support/extent.ts";
+import { seeds } from "../../../harness/extent.ts";
 import { recoveryConfirmation } from "../../../../src/node/protocol/membership.ts";
 import {
   type Caller,

@@ -11,9 +11,9 @@ import { recoveryConfirmation } from "../../../../src/node/protocol/membership.t
 import { hasTable } from "../../../../src/support/sql/definitions.ts";
 import type { Sql } from "../../../../src/support/sql/sql.ts";
 import type { StateMachine } from "../../../../src/node/state-machine.ts";
-import { loadReplicated, previousRelease } from "../../../released/nodes.ts";
+import { loadReplicated, previousRelease } from "../../../releases/nodes.ts";
 import { Random } from "../../core/random.ts";
-import { seeds } from "../../../support/extent.ts";
+import { seeds } from "../../../harness/extent.ts";
 import { dump, load, operate, vars } from "../tables/operator.ts";
 import { decode, encode, ids, inScene, nodeClassOf, Scene } from "./scene.ts";
 

@@ -5,7 +5,7 @@ import { skipEntry } from "../../../../src/group/recovery/skip-entry.ts";
 import { encodeEnvelope } from "../../../../src/group/client/envelope.ts";
 import { exactlyOnce } from "../../../../src/machines/exactly-once/exactly-once.ts";
 import { Random } from "../../core/random.ts";
-import { seeds } from "../../../support/extent.ts";
+import { seeds } from "../../../harness/extent.ts";
 import { previous } from "./released.ts";
 import { Crashing, decode, encode, ids, inScene, journal, nodeClassOf, type Scene } from "./scene.ts";
 import type { Sql } from "../../../../src/support/sql/sql.ts";

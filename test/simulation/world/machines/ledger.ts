@@ -3,7 +3,7 @@
 import { expect } from "vitest";
 import { ApiError } from "../../../../src/group/base/errors.ts";
 import { Random } from "../../core/random.ts";
-import { seeds } from "../../../support/extent.ts";
+import { seeds } from "../../../harness/extent.ts";
 import type { Rule } from "../../system/network.ts";
 import { type Caller, ids, inScene, type NodeClass, Scene } from "./scene.ts";
 

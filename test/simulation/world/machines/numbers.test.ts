@@ -7,9 +7,9 @@ import type { GroupAdmin, raftGroup } from "../../../../src/machines/caller/grou
 import { recoveryConfirmation } from "../../../../src/node/protocol/membership.ts";
 import type { Sql } from "../../../../src/support/sql/sql.ts";
 import type { StateMachine } from "../../../../src/node/state-machine.ts";
-import { loadReplicated } from "../../../released/nodes.ts";
+import { loadReplicated } from "../../../releases/nodes.ts";
 import { Random } from "../../core/random.ts";
-import { seeds } from "../../../support/extent.ts";
+import { seeds } from "../../../harness/extent.ts";
 import { fakeBucket } from "../../../store/backup/fake-bucket.ts";
 import { type Caller, encode, ids, inScene, nodeClassOf, releasedBase, Scene } from "./scene.ts";
 

@@ -4,7 +4,7 @@
 
 import { test } from "vitest";
 import { Random } from "../../core/random.ts";
-import { isLong, seeds } from "../../../support/extent.ts";
+import { isLong, seeds } from "../../../harness/extent.ts";
 import { DrawnMachine, type TraitName, traits } from "./drawn-machine.ts";
 import { type EpisodeName, episodes } from "./episodes.ts";
 import { Oracle } from "./oracle.ts";

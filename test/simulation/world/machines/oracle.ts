@@ -13,7 +13,7 @@ import type { GroupAdmin } from "../../../../src/machines/caller/group.ts";
 import { readTiming } from "../../../../src/support/settings/timing.ts";
 import { emptyCursor, type Sql, type SqlRow } from "../../../../src/support/sql/sql.ts";
 import { Random } from "../../core/random.ts";
-import { NodeSql } from "../../../support/node-sql.ts";
+import { NodeSql } from "../../../harness/node-sql.ts";
 import { type Command, type DrawnMachine, type Line, type Result, run, type Version } from "./drawn-machine.ts";
 import { decode, encode, ids, nodeClassOf, Scene } from "./scene.ts";
 import type { ObjectNode } from "../../../../src/group/admin.ts";

@@ -6,9 +6,9 @@ import { allTables, exactlyOnce } from "../../../../src/machines/exactly-once/ex
 import { ReplicatedObject } from "../../../../src/machines/replicated-object.ts";
 import { recoveryConfirmation } from "../../../../src/node/protocol/membership.ts";
 import type { Sql } from "../../../../src/support/sql/sql.ts";
-import { loadReplicated, previousRelease } from "../../../released/nodes.ts";
+import { loadReplicated, previousRelease } from "../../../releases/nodes.ts";
 import { Random } from "../../core/random.ts";
-import { seeds } from "../../../support/extent.ts";
+import { seeds } from "../../../harness/extent.ts";
 import { release090 } from "./released.ts";
 import { decode, encode, ids, inScene, nodeClassOf, Scene } from "./scene.ts";
 

@@ -4,7 +4,7 @@ import type { raftGroup } from "../../../../src/machines/caller/group.ts";
 import type { exactlyOnce } from "../../../../src/machines/exactly-once/exactly-once.ts";
 import type { Sql } from "../../../../src/support/sql/sql.ts";
 import type { StateMachine } from "../../../../src/node/state-machine.ts";
-import { loadReplicated, previousRelease } from "../../../released/nodes.ts";
+import { loadReplicated, previousRelease } from "../../../releases/nodes.ts";
 import { type Base, type Caller, type NodeClass, nodeClassOf } from "./scene.ts";
 
 async function load(commit: Parameters<typeof loadReplicated>[0]) {

@@ -7,8 +7,8 @@ import type { GroupAdmin } from "../../../../src/machines/caller/group.ts";
 import { internalPath } from "../../../../src/node/protocol/calls.ts";
 import { recoveryConfirmation } from "../../../../src/node/protocol/membership.ts";
 import { FakeBucket } from "../../../store/backup/fake-bucket.ts";
-import { extent } from "../../../support/extent.ts";
-import { previousRelease } from "../../../released/nodes.ts";
+import { extent } from "../../../harness/extent.ts";
+import { previousRelease } from "../../../releases/nodes.ts";
 import { ids, inScene, journal, nodeClassOf, releasedBase, Scene } from "./scene.ts";
 
 const confirmed = { confirm: recoveryConfirmation } as const;

@@ -1,8 +1,8 @@
 /** Tests the retries of a program that proposes plain commands to its own state machine. */
 
 import { expect, test } from "vitest";
-import { seeds } from "../../../support/extent.ts";
-import { previousRelease } from "../../../released/nodes.ts";
+import { seeds } from "../../../harness/extent.ts";
+import { previousRelease } from "../../../releases/nodes.ts";
 import { playStories } from "./ledger.ts";
 import { type Caller, inScene, journal, nodeClassOf, releasedBase, Scene } from "./scene.ts";
 

@@ -8,7 +8,7 @@ import { type RaftGroup, raftGroup } from "../../../../src/machines/caller/group
 import { ReplicatedObject } from "../../../../src/machines/replicated-object.ts";
 import type { Sql } from "../../../../src/support/sql/sql.ts";
 import type { StateMachine } from "../../../../src/node/state-machine.ts";
-import { type Commit, loadRelease } from "../../../released/nodes.ts";
+import { type Commit, loadRelease } from "../../../releases/nodes.ts";
 import { Random } from "../../core/random.ts";
 import { Deployment } from "../../system/deployment.ts";
 import { Network } from "../../system/network.ts";

@@ -7,9 +7,9 @@ import { afterAll, expect, test } from "vitest";
 import { backupMade, noteBackups } from "../../../../src/store/backup/archive/outcomes.ts";
 import { findingCodes } from "../../../../src/deployment/health/findings.ts";
 import { fakeBucket } from "../../../store/backup/fake-bucket.ts";
-import { isLong } from "../../../support/extent.ts";
-import { hasPromtool, promtoolErrors, promtoolHint } from "../../../support/promtool.ts";
-import { projectPath } from "../../../support/source-tree.ts";
+import { isLong } from "../../../harness/extent.ts";
+import { hasPromtool, promtoolErrors, promtoolHint } from "../../../harness/promtool.ts";
+import { projectPath } from "../../../harness/source-tree.ts";
 import { monitored, type Operator } from "../monitored.ts";
 import { restMs, served } from "../benchmark/scenes.ts";
 

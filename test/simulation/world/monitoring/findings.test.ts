@@ -13,7 +13,7 @@ import { presets } from "../../../../src/tools/config/defaults.ts";
 import { adding } from "../../../../src/store/model/restore-records.ts";
 import { crashes } from "../../../../src/node/capacity/crash-history.ts";
 import { recoveryConfirmation } from "../../../../src/node/protocol/membership.ts";
-import { isLong } from "../../../support/extent.ts";
+import { isLong } from "../../../harness/extent.ts";
 import { restMs } from "../benchmark/scenes.ts";
 import { day, inProject, minute, type Reply, type World } from "../world.ts";
 

@@ -9,7 +9,7 @@ import { askMonitor } from "../../../../src/group/base/monitor.ts";
 import type { Env } from "../../../../src/support/settings/env.ts";
 import { recoveryConfirmation } from "../../../../src/node/protocol/membership.ts";
 import { fakeBucket } from "../../../store/backup/fake-bucket.ts";
-import { isLong } from "../../../support/extent.ts";
+import { isLong } from "../../../harness/extent.ts";
 import { dollarsOf } from "../meter.ts";
 import { monitored, Operator } from "../monitored.ts";
 import { restMs, served, tokenIn } from "../benchmark/scenes.ts";

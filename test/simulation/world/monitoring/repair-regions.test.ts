@@ -7,8 +7,8 @@ import { internalPath, refusalStatus } from "../../../../src/node/protocol/calls
 import { askStatus } from "../../../../src/node/membership/member-record.ts";
 import { callObject } from "../../../../src/node/transport/peer-calls.ts";
 import { profiles } from "../../../../src/support/settings/timing.ts";
-import { loadRelease } from "../../../released/nodes.ts";
-import { seeds } from "../../../support/extent.ts";
+import { loadRelease } from "../../../releases/nodes.ts";
+import { seeds } from "../../../harness/extent.ts";
 import { cartClass, User } from "../user.ts";
 import { day, hour, inProject, minute, type World } from "../world.ts";
 

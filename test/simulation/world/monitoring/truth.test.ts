@@ -4,7 +4,7 @@ import { expect, test, vi } from "vitest";
 import type { GroupState } from "../../../../src/client/index.ts";
 import { replicas } from "../../../../src/index.ts";
 import { Random } from "../../core/random.ts";
-import { isLong } from "../../../support/extent.ts";
+import { isLong } from "../../../harness/extent.ts";
 import { hour, minute, play } from "../world.ts";
 import { Books, type Kind, registry } from "./books.ts";
 

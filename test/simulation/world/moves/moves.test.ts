@@ -4,7 +4,7 @@ import { readFileSync } from "node:fs";
 import { expect, test } from "vitest";
 import type { RaftClient, RaftError } from "../../../../src/client/index.ts";
 import { Random } from "../../core/random.ts";
-import { isLong } from "../../../support/extent.ts";
+import { isLong } from "../../../harness/extent.ts";
 import { atSite, contentOf, newGroup, withToken } from "./scene.ts";
 
 const move = "--group old restore --into new --tenant acme --only acme/";

@@ -3,7 +3,7 @@
 import { readFileSync } from "node:fs";
 import { expect, test } from "vitest";
 import type { RaftClient } from "../../../../src/client/index.ts";
-import { projectPath } from "../../../support/source-tree.ts";
+import { projectPath } from "../../../harness/source-tree.ts";
 import type { Site } from "../story/site.ts";
 import { hour } from "../world.ts";
 import { atSite, contentOf, newGroup, withToken } from "./scene.ts";

@@ -3,7 +3,7 @@
 import { expect, test, vi } from "vitest";
 import { exactlyOnce, raftGroup, Replicated, replicate } from "../../../../src/index.ts";
 import type { Env } from "../../../../src/support/settings/env.ts";
-import { isLong } from "../../../support/extent.ts";
+import { isLong } from "../../../harness/extent.ts";
 import { PlainRoom, Room, Rooms } from "../backups/backed-up-rooms.ts";
 import { journal, nodeClassOf } from "../machines/scene.ts";
 import { placesOf } from "../map.ts";

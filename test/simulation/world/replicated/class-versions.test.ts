@@ -2,7 +2,7 @@
 
 import { expect, test } from "vitest";
 import { Replicated } from "../../../../src/classes/replicated.ts";
-import { isLong, seeds } from "../../../support/extent.ts";
+import { isLong, seeds } from "../../../harness/extent.ts";
 import { served } from "../benchmark/scenes.ts";
 import { type cartClass, User } from "../user.ts";
 import { inWorld, type World } from "../world.ts";

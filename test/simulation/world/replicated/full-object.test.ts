@@ -3,7 +3,7 @@
 import { describe, expect, test } from "vitest";
 import { replicas } from "../../../../src/classes/caller/replicas.ts";
 import { Replicated } from "../../../../src/classes/replicated.ts";
-import { isLong } from "../../../support/extent.ts";
+import { isLong } from "../../../harness/extent.ts";
 import type { cartClass } from "../user.ts";
 import { inWorld, type World } from "../world.ts";
 

@@ -3,7 +3,7 @@
 import { describe, expect, test } from "vitest";
 import { replicas, replicate } from "../../../../src/index.ts";
 import type { KeyValueNode } from "../../../../src/store/node.ts";
-import { extent, isLong } from "../../../support/extent.ts";
+import { extent, isLong } from "../../../harness/extent.ts";
 import { Invocation } from "../../system/invocation.ts";
 import type { ClientSocket } from "../../system/socket.ts";
 import { Actor } from "../../system/timeline.ts";

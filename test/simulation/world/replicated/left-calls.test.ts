@@ -5,7 +5,7 @@ import { CallBudget } from "../../../../src/node/transport/call-budget.ts";
 import { replicas } from "../../../../src/classes/caller/replicas.ts";
 import { Replicated } from "../../../../src/classes/replicated.ts";
 import { stubOf } from "../../../../src/classes/caller/stub.ts";
-import { extent } from "../../../support/extent.ts";
+import { extent } from "../../../harness/extent.ts";
 import { begin, restMs } from "../benchmark/scenes.ts";
 import { cartClass, User } from "../user.ts";
 import { inWorld } from "../world.ts";

@@ -2,7 +2,7 @@
 
 import { expect, test } from "vitest";
 import { replicas } from "../../../../src/index.ts";
-import { seeds } from "../../../support/extent.ts";
+import { seeds } from "../../../harness/extent.ts";
 import { Fleet, type Room } from "../fleet/fleet.ts";
 import type { Pen, PlainRoom, Report } from "../fleet/room.ts";
 import type { RoomsEnv } from "../fleet/rooms-world.ts";

@@ -4,11 +4,11 @@ import { expect, test } from "vitest";
 import { type Replica, Replicated } from "../../../../src/index.ts";
 import type { Sql } from "../../../../src/support/sql/sql.ts";
 import { migrationHistory } from "../../../../scripts/bench/migration-history.ts";
-import { loadReplicated } from "../../../released/nodes.ts";
+import { loadReplicated } from "../../../releases/nodes.ts";
 import { exactRows } from "../../../classes/copies.ts";
 import { Random } from "../../core/random.ts";
-import { seeds } from "../../../support/extent.ts";
-import { NodeSql } from "../../../support/node-sql.ts";
+import { seeds } from "../../../harness/extent.ts";
+import { NodeSql } from "../../../harness/node-sql.ts";
 import { Rooms } from "../backups/backed-up-rooms.ts";
 import { play } from "../world.ts";
 

@@ -2,7 +2,7 @@
 
 import { expect, test, vi } from "vitest";
 import { ClassMachine } from "../../../../src/classes/machine/class-machine.ts";
-import { extent, seeds } from "../../../support/extent.ts";
+import { extent, seeds } from "../../../harness/extent.ts";
 import { Invocation } from "../../system/invocation.ts";
 import { begin } from "../benchmark/scenes.ts";
 import { cartClass, User } from "../user.ts";

@@ -1,7 +1,7 @@
 /** Tests new isolates, which know only the founders, at a resting group whose members have changed. */
 
 import { expect, test } from "vitest";
-import { extent } from "../../../support/extent.ts";
+import { extent } from "../../../harness/extent.ts";
 import { begin, restMs, served } from "../benchmark/scenes.ts";
 import { User } from "../user.ts";
 import { inWorld } from "../world.ts";

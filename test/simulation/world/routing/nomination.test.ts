@@ -1,7 +1,7 @@
 /** Tests faults between callers and one node, of which its peers notice nothing. */
 
 import { expect, test } from "vitest";
-import { isLong } from "../../../support/extent.ts";
+import { isLong } from "../../../harness/extent.ts";
 import type { Place } from "../map.ts";
 import { begin, every } from "../benchmark/scenes.ts";
 import { User } from "../user.ts";

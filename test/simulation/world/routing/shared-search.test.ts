@@ -2,7 +2,7 @@
 
 import { describe, expect, test } from "vitest";
 import { minRequests } from "../../../../src/node/turn/admission.ts";
-import { isLong } from "../../../support/extent.ts";
+import { isLong } from "../../../harness/extent.ts";
 import { begin, restMs } from "../benchmark/scenes.ts";
 import { cartClass, User } from "../user.ts";
 import { inWorld, type World } from "../world.ts";

@@ -2,7 +2,7 @@
 
 import { expect, test } from "vitest";
 import { Random } from "../../core/random.ts";
-import { isLong, seeds } from "../../../support/extent.ts";
+import { isLong, seeds } from "../../../harness/extent.ts";
 import { type Door, doors, inRush, medianMs, type Purchase, type Rush, tally } from "./rush.ts";
 
 const kinds = ["store", "class", "machine"] as const;

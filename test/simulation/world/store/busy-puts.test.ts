@@ -1,7 +1,7 @@
 /** Tests what the batches and predicted results of a busy leader give its callers. */
 
 import { expect, test } from "vitest";
-import { seeds } from "../../../support/extent.ts";
+import { seeds } from "../../../harness/extent.ts";
 import { atRandom, every, quantile } from "../benchmark/scenes.ts";
 import { onStage } from "../stage.ts";
 import type { World } from "../world.ts";

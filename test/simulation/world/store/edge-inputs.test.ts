@@ -3,7 +3,7 @@
 import { expect, test } from "vitest";
 import { z } from "zod";
 import type { ListOptions, PutOptions, RaftClient, RaftError, Transaction, Txn } from "../../../../src/client/index.ts";
-import { collect } from "../../../support/collect.ts";
+import { collect } from "../../../harness/collect.ts";
 import { onStage } from "../stage.ts";
 import { fetchOfIsolate } from "../transports.ts";
 import type { World } from "../world.ts";

@@ -1,7 +1,7 @@
 /** Tests the numbers in etcd's headers by which Patroni recognizes an outdated node. */
 
 import { expect, test } from "vitest";
-import { loadRelease, previousRelease } from "../../../released/nodes.ts";
+import { loadRelease, previousRelease } from "../../../releases/nodes.ts";
 import { inProject, minute, type World } from "../world.ts";
 
 type Header = Readonly<Record<"cluster_id" | "raft_term", string>>;

@@ -2,7 +2,7 @@
 
 import { expect, test } from "vitest";
 import { nameOfWrite } from "../../../../src/store/service/idempotency.ts";
-import { loadRelease, previousRelease } from "../../../released/nodes.ts";
+import { loadRelease, previousRelease } from "../../../releases/nodes.ts";
 import { begin, restMs, served } from "../benchmark/scenes.ts";
 import { inWorld, type World } from "../world.ts";
 

@@ -1,7 +1,7 @@
 /** Tests that nodes without readers apply late and share rows, and that readers and TTLs do not pay for that. */
 
 import { expect, test } from "vitest";
-import { seeds } from "../../../support/extent.ts";
+import { seeds } from "../../../harness/extent.ts";
 import { atRandom, every, quantile } from "../benchmark/scenes.ts";
 import { onStage } from "../stage.ts";
 import type { World } from "../world.ts";

@@ -1,8 +1,8 @@
 /** A call costs what it returns or changes, however much the store has been used. */
 
 import { beforeAll, describe, expect, test } from "vitest";
-import { extent, seeds } from "../../../support/extent.ts";
-import type { RowCount } from "../../../support/row-meter.ts";
+import { extent, seeds } from "../../../harness/extent.ts";
+import type { RowCount } from "../../../harness/row-meter.ts";
 import { type CallName, callNames, type CallRows, countCalls } from "./use/calls.ts";
 
 /** The number of keys in the largest ways of use. */

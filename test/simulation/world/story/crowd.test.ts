@@ -1,7 +1,7 @@
 /** Tests that tenants and their readers can't tell a deployment from its twin while several of them move or roll back at once. */
 
 import { expect, test } from "vitest";
-import { isLong } from "../../../support/extent.ts";
+import { isLong } from "../../../harness/extent.ts";
 import { tellCrowdStory } from "./crowd-operator.ts";
 
 test.each(Array.from({ length: isLong ? 24 : 2 }, (_, at) => at + 1))(

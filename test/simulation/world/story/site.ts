@@ -12,7 +12,7 @@ import { type Replica, replicas, replicate, Replicated } from "../../../../src/i
 import { KeyValueNode } from "../../../../src/store/node.ts";
 import { type PrivateKind, privateKindOf, privateRoot } from "../../../../src/store/model/private-keys.ts";
 import { latin1FromBytes } from "../../../../src/store/model/key-text.ts";
-import { loadClient, loadRelease, loadReplicated, previousRelease } from "../../../released/nodes.ts";
+import { loadClient, loadRelease, loadReplicated, previousRelease } from "../../../releases/nodes.ts";
 import { exchange } from "../../system/exchange.ts";
 import { Invocation } from "../../system/invocation.ts";
 import { Isolate } from "../../system/isolate.ts";

@@ -5,7 +5,7 @@ import { expect, test } from "vitest";
 import { createProgram } from "../../../../src/tools/cli/program.ts";
 import { RaftClient } from "../../../../src/client/client.ts";
 import { privateKinds } from "../../../../src/store/model/private-keys.ts";
-import { isLong } from "../../../support/extent.ts";
+import { isLong } from "../../../harness/extent.ts";
 import { tellStory } from "./operator.ts";
 import { exceptions } from "./transcript.ts";
 

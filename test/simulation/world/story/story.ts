@@ -4,7 +4,7 @@ import assert from "node:assert/strict";
 import { partitionName } from "../../../../src/client/base/partition-name.ts";
 import { partitionIndex } from "../../../../src/client/base/partitions.ts";
 import { Random } from "../../core/random.ts";
-import { isLong } from "../../../support/extent.ts";
+import { isLong } from "../../../harness/extent.ts";
 import { features } from "./features.ts";
 import { Guest } from "./guest.ts";
 import { bindings, type Outside } from "./rooms.ts";

@@ -10,9 +10,9 @@ import { sqlDump } from "../../../../src/deployment/tables/dump/sql-dump.ts";
 import { replicas } from "../../../../src/classes/caller/replicas.ts";
 import { Replicated } from "../../../../src/classes/replicated.ts";
 import type { Sql } from "../../../../src/support/sql/sql.ts";
-import { collect } from "../../../support/collect.ts";
-import { contentOf, drawDatabase, virtualTables } from "../../../support/drawn-tables.ts";
-import { seeds } from "../../../support/extent.ts";
+import { collect } from "../../../harness/collect.ts";
+import { contentOf, drawDatabase, virtualTables } from "../../../harness/drawn-tables.ts";
+import { seeds } from "../../../harness/extent.ts";
 import { release090 } from "../machines/released.ts";
 import {
   Crashing,

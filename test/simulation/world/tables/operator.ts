@@ -3,7 +3,7 @@
 import { DatabaseSync } from "node:sqlite";
 import { connect, RaftAdmin } from "../../../../src/client/index.ts";
 import { createApp } from "../../../../src/deployment/app.ts";
-import { collect } from "../../../support/collect.ts";
+import { collect } from "../../../harness/collect.ts";
 import type { Scene } from "../machines/scene.ts";
 
 /** The scene needs these variables. */

@@ -3,7 +3,7 @@
 import { expect, test } from "vitest";
 import type { RaftClient } from "../../../../src/client/index.ts";
 import { writtenRules } from "../../../../src/store/model/rules.ts";
-import { extent } from "../../../support/extent.ts";
+import { extent } from "../../../harness/extent.ts";
 import { atSite } from "../moves/scene.ts";
 import { loadFormerCode, presentCode, type Site } from "../story/site.ts";
 

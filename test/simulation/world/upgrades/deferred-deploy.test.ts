@@ -2,7 +2,7 @@
 
 import { expect, test } from "vitest";
 import * as present from "../../../../src/index.ts";
-import { loadRelease, loadReplicated, previousRelease } from "../../../released/nodes.ts";
+import { loadRelease, loadReplicated, previousRelease } from "../../../releases/nodes.ts";
 import { maxDeferralMs } from "../../system/object.ts";
 import { Chat, deployClass, deployMaintenance, kinds, type Listener, listenTo, replicated, wrapped } from "./chat.ts";
 import { User } from "../user.ts";

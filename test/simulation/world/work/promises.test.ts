@@ -1,9 +1,9 @@
 /** Tests on generated cases that promised work is done or listed, under faults, restores and a change of release. */
 
 import { expect, test } from "vitest";
-import { loadReplicated, previousRelease } from "../../../released/nodes.ts";
+import { loadReplicated, previousRelease } from "../../../releases/nodes.ts";
 import { Random } from "../../core/random.ts";
-import { extent, isLong } from "../../../support/extent.ts";
+import { extent, isLong } from "../../../harness/extent.ts";
 import { hour, minute, play } from "../world.ts";
 import { charge, Shop, shopOn, Shops, telling } from "./shops.ts";
 

@@ -1,7 +1,7 @@
 /** Lists and steers the failing work of a whole class with raftctl. */
 
 import { expect, test } from "vitest";
-import { isLong } from "../../../support/extent.ts";
+import { isLong } from "../../../harness/extent.ts";
 import { minute, play } from "../world.ts";
 import { charge, Shops } from "./shops.ts";
 

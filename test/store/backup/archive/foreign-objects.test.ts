@@ -5,7 +5,7 @@ import { afterEach, beforeEach, expect, onTestFinished, test, vi } from "vitest"
 import { CompressedExport } from "../../../../src/store/backup/export/compressed-export.ts";
 import { maxPageItems } from "../../../../src/store/model/limits.ts";
 import { FakeNamespace } from "../../../group/fake-namespace.ts";
-import { type Commit, loadRelease, previousRelease, variablesOf } from "../../../released/nodes.ts";
+import { type Commit, loadRelease, previousRelease, variablesOf } from "../../../releases/nodes.ts";
 import { BackupClient, type Json } from "../backup-client.ts";
 import { FakeBucket, fakeBucket } from "../fake-bucket.ts";
 

@@ -2,12 +2,12 @@
 
 import { describe, expect, onTestFinished, test, vi } from "vitest";
 import { compress } from "../../../../src/store/http/body/decompress.ts";
-import { useBudget } from "../../../support/use-budget.ts";
+import { useBudget } from "../../../harness/use-budget.ts";
 import { failure } from "../../http/client.ts";
 import { faults } from "../../../group/faults.ts";
 import { internalPath } from "../../../../src/node/protocol/calls.ts";
 import { BackupClient, linesOf } from "../backup-client.ts";
-import { patience } from "../../../support/patience.ts";
+import { patience } from "../../../harness/patience.ts";
 
 const json = { "content-type": "application/json" };
 

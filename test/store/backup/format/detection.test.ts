@@ -4,7 +4,7 @@ import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import type { Dialect } from "../../../../src/store/backup/format/dialects.ts";
 import { DumpReader } from "../../../../src/store/backup/format/dump.ts";
-import { detectedNames } from "../../../support/detected-names.ts";
+import { detectedNames } from "../../../harness/detected-names.ts";
 
 type Pairs = readonly (readonly [string, string])[];
 

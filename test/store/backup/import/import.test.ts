@@ -5,7 +5,7 @@ import { failure } from "../../http/client.ts";
 import { faults, on } from "../../../group/faults.ts";
 import { internalPath } from "../../../../src/node/protocol/calls.ts";
 import { BackupClient, inPieces, type Json } from "../backup-client.ts";
-import { patience } from "../../../support/patience.ts";
+import { patience } from "../../../harness/patience.ts";
 
 async function messageOf(response: Response): Promise<string> {
   const { error } = await response.json<{ error: { message: string } }>();

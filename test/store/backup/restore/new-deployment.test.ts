@@ -8,7 +8,7 @@ import { GroupDirectory, type GroupEntry } from "../../../../src/store/service/s
 import { StoreClient } from "../../../../src/store/service/store.ts";
 import { decodeCommand } from "../../../../src/store/model/command-codec.ts";
 import { FakeNamespace } from "../../../group/fake-namespace.ts";
-import { useBudget } from "../../../support/use-budget.ts";
+import { useBudget } from "../../../harness/use-budget.ts";
 import { BackupClient } from "../backup-client.ts";
 import { fakeBucket } from "../fake-bucket.ts";
 

@@ -11,7 +11,7 @@ import { StoreClient } from "../../../../src/store/service/store.ts";
 import { FakeNamespace } from "../../../group/fake-namespace.ts";
 import { BackupClient, type Json } from "../backup-client.ts";
 import { fakeBucket } from "../fake-bucket.ts";
-import { patience } from "../../../support/patience.ts";
+import { patience } from "../../../harness/patience.ts";
 
 test("if_absent restores the last state of deleted keys, and leaves others as they are", async () => {
   const client = new BackupClient(new FakeNamespace(), { RAFT_BACKUPS: fakeBucket() });

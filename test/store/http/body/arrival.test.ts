@@ -6,7 +6,7 @@ import { discardBody } from "../../../../src/store/http/body/discard.ts";
 import { memoryOf } from "../../../../src/store/http/body/request-memory.ts";
 import { Upload } from "../../../../src/store/backup/routes/upload.ts";
 import { maxOpenRequests, requestBytes } from "../../../../src/support/memory/memory.ts";
-import { useBudget } from "../../../support/use-budget.ts";
+import { useBudget } from "../../../harness/use-budget.ts";
 
 const readImport = async (request: Request) => {
   memoryOf(request).enter();

@@ -3,8 +3,8 @@
 import { afterEach, expect, test, vi } from "vitest";
 import { StreamBody } from "../../../../src/store/http/body/stream-body.ts";
 import { chunkReader } from "../../../../src/group/routing/transport/chunk-reader.ts";
-import { patience } from "../../../support/patience.ts";
-import { useBudget } from "../../../support/use-budget.ts";
+import { patience } from "../../../harness/patience.ts";
+import { useBudget } from "../../../harness/use-budget.ts";
 import { StoreApp } from "../store-client.ts";
 
 afterEach(() => void vi.useRealTimers());

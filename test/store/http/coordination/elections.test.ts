@@ -4,7 +4,7 @@ import { expect, test, vi } from "vitest";
 import { internalPath } from "../../../../src/node/protocol/calls.ts";
 import { type Fault, on } from "../../../group/faults.ts";
 import { StoreApp } from "../store-client.ts";
-import { patience } from "../../../support/patience.ts";
+import { patience } from "../../../harness/patience.ts";
 
 const shown = async (app: StoreApp) => (await app.call("GET", "elections/primary")).body;
 

@@ -3,7 +3,7 @@
 import { afterEach, expect, test, vi } from "vitest";
 import { internalPath } from "../../../../src/node/protocol/calls.ts";
 import { faults, on } from "../../../group/faults.ts";
-import { patience } from "../../../support/patience.ts";
+import { patience } from "../../../harness/patience.ts";
 import { StoreApp } from "../store-client.ts";
 
 afterEach(() => void vi.useRealTimers());

@@ -6,7 +6,7 @@ import { describeOperations } from "../../../../src/deployment/openapi/document.
 import { systemGroup } from "../../../../src/support/settings/env.ts";
 import { faults } from "../../../group/faults.ts";
 import { TestWorker } from "../../../group/test-worker.ts";
-import { useBudget } from "../../../support/use-budget.ts";
+import { useBudget } from "../../../harness/use-budget.ts";
 
 const stalled = () => ({ body: new ReadableStream(), headers: { "content-length": "10" }, duplex: "half" });
 

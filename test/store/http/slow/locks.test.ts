@@ -6,7 +6,7 @@ import { drawLeaseId } from "../../../../src/store/service/lease-id.ts";
 import { internalPath } from "../../../../src/node/protocol/calls.ts";
 import { faults, on } from "../../../group/faults.ts";
 import { StoreApp } from "../store-client.ts";
-import { patience } from "../../../support/patience.ts";
+import { patience } from "../../../harness/patience.ts";
 
 const held = async (app: StoreApp, name = "deploy") => (await app.call("GET", `locks/${name}`)).body;
 

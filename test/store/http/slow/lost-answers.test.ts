@@ -11,8 +11,8 @@ import { FakeNamespace } from "../../../group/fake-namespace.ts";
 import { type Call, faults } from "../../../group/faults.ts";
 import { TestWorker } from "../../../group/test-worker.ts";
 import { elapse, useVirtualTime } from "../../../group/virtual-time.ts";
-import { isLong } from "../../../support/extent.ts";
-import { useBudget } from "../../../support/use-budget.ts";
+import { isLong } from "../../../harness/extent.ts";
+import { useBudget } from "../../../harness/use-budget.ts";
 import { commonState, type Operation, operations, unsampled } from "../writing-routes.ts";
 
 useVirtualTime();

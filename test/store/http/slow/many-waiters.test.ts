@@ -4,9 +4,9 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { expect, test, vi } from "vitest";
 import { internalPath } from "../../../../src/node/protocol/calls.ts";
 import { faults, on } from "../../../group/faults.ts";
-import { NodeSql } from "../../../support/node-sql.ts";
+import { NodeSql } from "../../../harness/node-sql.ts";
 import { StoreApp } from "../store-client.ts";
-import { patience } from "../../../support/patience.ts";
+import { patience } from "../../../harness/patience.ts";
 
 /** Returns the number of statements, their parameters in units of 16 characters, and their rows, while `work` is done. */
 async function databaseWork(work: () => Promise<void>): Promise<number> {

@@ -6,9 +6,9 @@ import { decompress } from "../../../../src/store/http/body/decompress.ts";
 import { gather, readBody } from "../../../../src/store/http/body/body.ts";
 import { memoryOf, RequestMemory } from "../../../../src/store/http/body/request-memory.ts";
 import { maxOpenRequests } from "../../../../src/support/memory/memory.ts";
-import { useBudget } from "../../../support/use-budget.ts";
+import { useBudget } from "../../../harness/use-budget.ts";
 import { failure, TestClient } from "../client.ts";
-import { patience } from "../../../support/patience.ts";
+import { patience } from "../../../harness/patience.ts";
 
 afterEach(() => void vi.useRealTimers());
 

@@ -4,8 +4,8 @@ import { afterEach, describe, expect, onTestFinished, test, vi } from "vitest";
 import { z } from "zod";
 import { connect, type InitialWatch, watchResponse, type WatchResponseOptions } from "../../../../src/client/index.ts";
 import type { Span } from "../../../../src/client/base/types.ts";
-import { EventReader, type ServerSentEvent } from "../../../support/event-reader.ts";
-import { patience } from "../../../support/patience.ts";
+import { EventReader, type ServerSentEvent } from "../../../harness/event-reader.ts";
+import { patience } from "../../../harness/patience.ts";
 import { StoreApp } from "../store-client.ts";
 
 afterEach(() => {

@@ -1,10 +1,10 @@
 /** Watches over server-sent events: every change once, in order, even when nodes or connections fail. */
 
 import { describe, expect, test, vi } from "vitest";
-import type { ServerSentEvent } from "../../../support/event-reader.ts";
+import type { ServerSentEvent } from "../../../harness/event-reader.ts";
 import { StoreApp } from "../store-client.ts";
 import { faults } from "../../../group/faults.ts";
-import { patience } from "../../../support/patience.ts";
+import { patience } from "../../../harness/patience.ts";
 
 const summary = ({ event, id, data }: ServerSentEvent): string =>
   `${event} ${String(data["key"] ?? data["revision"])} ${String(id)}`;

@@ -12,7 +12,7 @@ import {
 import { trimRules } from "../../../../src/store/model/rules.ts";
 import { deletedResult, IdempotencyTable } from "../../../../src/store/machine/idempotency/idempotency-table.ts";
 import { openStore } from "../../../../src/store/machine/schema.ts";
-import { NodeSql } from "../../../support/node-sql.ts";
+import { NodeSql } from "../../../harness/node-sql.ts";
 import { TestStore } from "../harness.ts";
 import { increment, put, range, text, txn } from "../requests.ts";
 

@@ -5,7 +5,7 @@ import { idempotencyWindowMs, repetitionWindowMs } from "../../../../src/store/m
 import { type Command, type CommandResult, fingerprintBytes } from "../../../../src/store/model/model.ts";
 import { lineRunRules, liveRules, newestRules } from "../../../../src/store/model/rules.ts";
 import { Random } from "../../../simulation/core/random.ts";
-import { seeds } from "../../../support/extent.ts";
+import { seeds } from "../../../harness/extent.ts";
 import { TestStore } from "../harness.ts";
 import { increment, put, range, txn } from "../requests.ts";
 

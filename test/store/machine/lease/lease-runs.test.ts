@@ -8,7 +8,7 @@ import type { Command, CommandBody, CommandResult, LeaseId } from "../../../../s
 import type { Query, RenewedLease } from "../../../../src/store/model/query-model.ts";
 import { leanRules, writtenRules } from "../../../../src/store/model/rules.ts";
 import { Random } from "../../../simulation/core/random.ts";
-import { seeds } from "../../../support/extent.ts";
+import { seeds } from "../../../harness/extent.ts";
 import { TestStore, tinyIndex } from "../harness.ts";
 import { bytes, increment, put, remove, txn } from "../requests.ts";
 import type { Timed } from "../store-over.ts";

@@ -4,7 +4,7 @@ import { array, assert, constantFrom, integer, property, tuple } from "fast-chec
 import { expect, test } from "vitest";
 import { AppendedRows } from "../../../../src/support/sql/insert-rows.ts";
 import type { Sql, SqlCursor, SqlRow, SqlValue } from "../../../../src/support/sql/sql.ts";
-import { NodeSql } from "../../../support/node-sql.ts";
+import { NodeSql } from "../../../harness/node-sql.ts";
 
 const columns = ["position", "revision", "value"];
 /** The most parameters of a statement in a Durable Object. */

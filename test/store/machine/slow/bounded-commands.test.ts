@@ -9,7 +9,7 @@ import { newestRules, trimRules } from "../../../../src/store/model/rules.ts";
 import { defaultIndexLimits } from "../../../../src/store/machine/mvcc/key-index.ts";
 import { maxDeletionsAtRevocation, maxPendingDeletions } from "../../../../src/store/machine/mvcc/writer.ts";
 import type { SqlCursor, SqlRow, SqlValue } from "../../../../src/support/sql/sql.ts";
-import { NodeSql } from "../../../support/node-sql.ts";
+import { NodeSql } from "../../../harness/node-sql.ts";
 import { countedStore } from "../counted-rows.ts";
 import { TestStore } from "../harness.ts";
 import type { StoreOver } from "../store-over.ts";

@@ -19,7 +19,7 @@ import {
   rangeOperation,
 } from "../../../../src/store/model/operations.ts";
 import { newestRules } from "../../../../src/store/model/rules.ts";
-import { NodeSql } from "../../../support/node-sql.ts";
+import { NodeSql } from "../../../harness/node-sql.ts";
 
 const bytes = (text: string): Uint8Array => new TextEncoder().encode(text);
 const span = (key: string) => oneKey(bytes(key));

@@ -7,7 +7,7 @@ import { liveVersion } from "../../../../src/store/machine/schema.ts";
 import { log, type LogStep } from "../arbitraries.ts";
 import { Expectations } from "../expectations.ts";
 import { TestStore, tinyIndex } from "../harness.ts";
-import { NodeSql } from "../../../support/node-sql.ts";
+import { NodeSql } from "../../../harness/node-sql.ts";
 import { put, range, remove, txn, watchOf } from "../requests.ts";
 import { StoreOver } from "../store-over.ts";
 import { Reader } from "../watch/watching.ts";

@@ -11,7 +11,7 @@ import { countedStore } from "../counted-rows.ts";
 import { Expectations } from "../expectations.ts";
 import { TestStore, tinyIndex } from "../harness.ts";
 import { put, range, remove, txn } from "../requests.ts";
-import { extent } from "../../../support/extent.ts";
+import { extent } from "../../../harness/extent.ts";
 
 type Steps = Iterator<unknown, Uint8Array, void>;
 

@@ -4,7 +4,7 @@ import { expect, test, vi } from "vitest";
 import { encodeQuery } from "../../../../src/store/model/query-codec.ts";
 import { maxKeyBytes } from "../../../../src/store/model/limits.ts";
 import type { Query } from "../../../../src/store/model/query-model.ts";
-import { NodeSql } from "../../../support/node-sql.ts";
+import { NodeSql } from "../../../harness/node-sql.ts";
 import { TestStore } from "../harness.ts";
 import { list, put, range, remove, txn } from "../requests.ts";
 

@@ -5,7 +5,7 @@ import type { StoreOptions } from "../../../../src/store/machine/machine.ts";
 import { type CommandResult, fingerprintBytes } from "../../../../src/store/model/model.ts";
 import { insertRows } from "../../../../src/support/sql/insert-rows.ts";
 import { Random } from "../../../simulation/core/random.ts";
-import { extent } from "../../../support/extent.ts";
+import { extent } from "../../../harness/extent.ts";
 import { TestStore } from "../harness.ts";
 import { RandomLog } from "../random-log.ts";
 import { put, range, remove, txn } from "../requests.ts";

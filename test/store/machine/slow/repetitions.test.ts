@@ -5,10 +5,10 @@ import * as present from "../../../../src/client/index.ts";
 import { BackupClient } from "../../backup/backup-client.ts";
 import { fakeBucket } from "../../backup/fake-bucket.ts";
 import { FakeNamespace } from "../../../group/fake-namespace.ts";
-import { loadClient, loadRelease, variablesOf } from "../../../released/nodes.ts";
-import { elsewhere } from "../../../support/elsewhere.ts";
-import { isLong } from "../../../support/extent.ts";
-import { asRequest } from "../../../support/wait-order.ts";
+import { loadClient, loadRelease, variablesOf } from "../../../releases/nodes.ts";
+import { elsewhere } from "../../../harness/elsewhere.ts";
+import { isLong } from "../../../harness/extent.ts";
+import { asRequest } from "../../../harness/wait-order.ts";
 
 const clients = { "0.5.0": await loadClient("9f29c3bf"), "0.6.0": await loadClient("e4259999"), today: present };
 /** The last client that commits under an idempotency key outside its token's prefixes. */

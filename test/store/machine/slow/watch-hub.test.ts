@@ -9,7 +9,7 @@ import { TestStore } from "../harness.ts";
 import { put, remove, txn, watchOf } from "../requests.ts";
 import { StoreOver } from "../store-over.ts";
 import { Reader } from "../watch/watching.ts";
-import { NodeSql } from "../../../support/node-sql.ts";
+import { NodeSql } from "../../../harness/node-sql.ts";
 
 /** A reader whose connection says when it has room. */
 class PacedReader extends Reader {

@@ -5,7 +5,7 @@ import { encodeCommand } from "../../../../src/store/model/command-codec.ts";
 import type { CommandBody, Compare, Operation } from "../../../../src/store/model/model.ts";
 import { Memtable } from "../../../../src/store/machine/mvcc/recent-keys.ts";
 import { defaultOptions } from "../../../../src/raft/options.ts";
-import { NodeSql } from "../../../support/node-sql.ts";
+import { NodeSql } from "../../../harness/node-sql.ts";
 import { TestStore } from "../harness.ts";
 import { StoreOver } from "../store-over.ts";
 import { bytes, put, range, remove, txn } from "../requests.ts";

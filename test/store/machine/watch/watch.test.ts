@@ -3,7 +3,7 @@
 import { describe, expect, test } from "vitest";
 import type { WatchRequest } from "../../../../src/store/model/watch-model.ts";
 import { defaultWatchLimits } from "../../../../src/store/machine/watch/watch-limits.ts";
-import { useBudget } from "../../../support/use-budget.ts";
+import { useBudget } from "../../../harness/use-budget.ts";
 import { TestStore, tinyIndex } from "../harness.ts";
 import { bytes, put, remove, txn, watchOf } from "../requests.ts";
 import { Reader } from "./watching.ts";

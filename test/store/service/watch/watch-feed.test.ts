@@ -4,7 +4,7 @@ import { expect, onTestFinished, test } from "vitest";
 import type { PatientWatch } from "../../../../src/store/service/watch/patient-watch.ts";
 import { maxLagBytes, WatchFeed } from "../../../../src/store/service/watch/watch-feed.ts";
 import { putEvent } from "../../etcd/fake-watches.ts";
-import { useBudget } from "../../../support/use-budget.ts";
+import { useBudget } from "../../../harness/use-budget.ts";
 
 test("members wait for turns while the copies of others fill the memory, and then get exactly their events", async () => {
   const budget = useBudget();

@@ -5,7 +5,7 @@ import type { StoreClient } from "../../../../src/store/service/store.ts";
 import type { SubscribeOptions } from "../../../../src/group/streams/subscription.ts";
 import { WatchPool } from "../../../../src/store/service/watch/watch-pool.ts";
 import { encodeWatchMessage } from "../../../../src/store/model/watch-codec.ts";
-import { useBudget } from "../../../support/use-budget.ts";
+import { useBudget } from "../../../harness/use-budget.ts";
 
 test("streams that open at once leave one call free", async () => {
   useBudget();

@@ -5,7 +5,7 @@ import { expect, test } from "vitest";
 import { textOf, toBytes } from "../../../../src/tools/cli/bytes.ts";
 import { CliError } from "../../../../src/tools/cli/exit.ts";
 import { type Format, readRecords } from "../../../../src/tools/cli/files/read-file.ts";
-import { detectedNames } from "../../../support/detected-names.ts";
+import { detectedNames } from "../../../harness/detected-names.ts";
 
 const word = fc.oneof(fc.constantFrom(...detectedNames), fc.constantFrom("items", "key", "value"));
 const entries = [{ key: "a", value: "b" }];

@@ -29,7 +29,7 @@ import { decodeMessage, encodeMessage, type JsonMessage } from "../../../../src/
 import { createKeyPair, hasOpenssl, type KeyPair } from "./certificates.ts";
 import { apiToken, type FakeSocket, FakeStore } from "./fake-store.ts";
 import { Buffer } from "./node-buffer.ts";
-import { patience } from "../../../support/patience.ts";
+import { patience } from "../../../harness/patience.ts";
 
 type Entries = Readonly<Record<string, string>>;
 

@@ -10,7 +10,7 @@ import { decodeMessage, encodeMessage, type JsonMessage } from "../../../../src/
 import * as messages from "../../../../src/store/etcd/messages.ts";
 import { methods } from "../../../../src/store/etcd/methods.ts";
 import type { AnyMessageType, FieldType } from "../../../../src/store/etcd/schema.ts";
-import { projectPath } from "../../../support/source-tree.ts";
+import { projectPath } from "../../../harness/source-tree.ts";
 import { Buffer } from "./node-buffer.ts";
 
 const definitions = new protobuf.Root().loadSync(join(projectPath, "node_modules/etcd3/proto/rpc.proto"), {

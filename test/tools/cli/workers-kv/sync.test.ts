@@ -9,8 +9,8 @@ import { createProgram } from "../../../../src/tools/cli/program.ts";
 import { Output } from "../../../../src/tools/cli/terminal/output.ts";
 import { connect, type RaftClient } from "../../../../src/client/index.ts";
 import { TestWorker } from "../../../group/test-worker.ts";
-import { CloudflareKv, inSeconds, refusal } from "../../../support/cloudflare-kv.ts";
-import { extent } from "../../../support/extent.ts";
+import { CloudflareKv, inSeconds, refusal } from "../../../harness/cloudflare-kv.ts";
+import { extent } from "../../../harness/extent.ts";
 import { Buffer } from "../grpc/node-buffer.ts";
 
 const url = "http://localhost";

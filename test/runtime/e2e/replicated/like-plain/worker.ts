@@ -5,7 +5,7 @@
 
 import { DurableObject, env as workerEnv, RpcStub, RpcTarget } from "cloudflare:workers";
 import { Replicated, replicas, replicate } from "../../../../../src/index.ts";
-import { type Place, putAt } from "../../../../support/places.ts";
+import { type Place, putAt } from "../../../../harness/places.ts";
 import type { Loose } from "../../wrapped/twins/desk.ts";
 
 /** What has reached the outside from a target. */

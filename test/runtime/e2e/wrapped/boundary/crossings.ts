@@ -1,7 +1,7 @@
 /** Draws the crossings of a class's boundary: a kind of reference, its way out, its place within the value, and its use. */
 
 import type { Random } from "../../../../simulation/core/random.ts";
-import type { Place } from "../../../../support/places.ts";
+import type { Place } from "../../../../harness/places.ts";
 
 const targets = ["target", "proxiedTarget", "targetNamedLikeAStub", "stubOfTarget", "duplicate", "webStub"] as const;
 const functions = ["function", "stubOfFunction"] as const;

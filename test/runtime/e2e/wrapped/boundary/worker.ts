@@ -7,7 +7,7 @@ import { RpcStub as WebStub } from "capnweb";
 import { DurableObject, RpcStub, RpcTarget } from "cloudflare:workers";
 import { replicas, replicate } from "../../../../../src/index.ts";
 import { NodeObject } from "../../../../../src/node/node-object.ts";
-import { putAt, takeFrom } from "../../../../support/places.ts";
+import { putAt, takeFrom } from "../../../../harness/places.ts";
 import type { Loose } from "../twins/desk.ts";
 import type { Crossing, Kind, Use, Way } from "./crossings.ts";
 

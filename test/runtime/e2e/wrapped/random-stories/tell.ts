@@ -4,8 +4,8 @@ import { deepStrictEqual } from "node:assert";
 import { join } from "node:path";
 import { control } from "../../../../../src/tools/local/control.ts";
 import { startCluster, type TestCluster } from "../../../../../src/tools/local/testing.ts";
-import { libraryMethods } from "../../../../support/library-methods.ts";
-import { steady } from "../../../../support/steady-timing.ts";
+import { libraryMethods } from "../../../../harness/library-methods.ts";
+import { steady } from "../../../../harness/steady-timing.ts";
 import { drawChapters, nodes, type Step } from "./story.ts";
 import { Twin } from "./twin.ts";
 

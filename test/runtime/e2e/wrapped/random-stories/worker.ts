@@ -2,7 +2,7 @@
 
 import { type ReplicaOptions, replicas, replicate } from "../../../../../src/index.ts";
 import { internalPath, objectName } from "../../../../../src/node/protocol/calls.ts";
-import { erasingStep } from "../../../../support/erasing-step.ts";
+import { erasingStep } from "../../../../harness/erasing-step.ts";
 import { raceTables } from "./racer.ts";
 import { alarmRuns, Room, type Stored, waits } from "./room.ts";
 import { type Exchange, nodes } from "./story.ts";

@@ -2,7 +2,7 @@
 
 import { DurableObject, RpcTarget } from "cloudflare:workers";
 import { replicas } from "../../../../../src/index.ts";
-import { type Place, putAt, takeFrom } from "../../../../support/places.ts";
+import { type Place, putAt, takeFrom } from "../../../../harness/places.ts";
 import type { Loose } from "../twins/desk.ts";
 
 // The stubs are `Loose`.

@@ -6,7 +6,7 @@
 import { networkOver } from "../../../../../src/tools/emulator/node-network.ts";
 import { movable, replicas, replicate } from "../../../../../src/index.ts";
 import { NodeObject } from "../../../../../src/node/node-object.ts";
-import { type Place, places, putAt, takeFrom } from "../../../../support/places.ts";
+import { type Place, places, putAt, takeFrom } from "../../../../harness/places.ts";
 import type { Loose } from "../twins/desk.ts";
 import { Ledger, Session } from "./ledger.ts";
 

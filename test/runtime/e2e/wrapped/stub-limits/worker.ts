@@ -7,7 +7,7 @@ import { newHttpBatchRpcResponse, RpcStub as WebStub } from "capnweb";
 import { DurableObject, RpcTarget } from "cloudflare:workers";
 import { type EffectResult, movable, Replicated, replicas, replicate } from "../../../../../src/index.ts";
 import type { Loose } from "../twins/desk.ts";
-import { erasingStep } from "../../../../support/erasing-step.ts";
+import { erasingStep } from "../../../../harness/erasing-step.ts";
 
 class Session extends RpcTarget {
   private readonly tally: Tally;

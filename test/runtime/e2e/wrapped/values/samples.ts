@@ -1,6 +1,6 @@
 /** Builds values with parts that are easy to lose, and describes what has arrived of them. */
 
-import { type Place, putAt } from "../../../../support/places.ts";
+import { type Place, putAt } from "../../../../harness/places.ts";
 
 class NotFound extends Error {
   override name = "NotFound";

@@ -2,7 +2,7 @@
 
 import { queueOf } from "../../../../../docs/examples/jobs/queue.ts";
 import { KeyValueMachine } from "../../../../../src/store/machine/machine.ts";
-import { RowCount, RowMeter } from "../../../../support/row-meter.ts";
+import { RowCount, RowMeter } from "../../../../harness/row-meter.ts";
 import { restMs } from "../../benchmark/scenes.ts";
 import { inProject } from "../../world.ts";
 import { useStore } from "./ageing.ts";

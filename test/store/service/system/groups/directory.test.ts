@@ -7,7 +7,7 @@ import { GroupRegistrar, registerUnlisted } from "../../../../../src/store/servi
 import { fakeBucket } from "../../../backup/fake-bucket.ts";
 import { FakeNamespace } from "../../../../group/fake-namespace.ts";
 import { TestWorker } from "../../../../group/test-worker.ts";
-import { patience } from "../../../../support/patience.ts";
+import { patience } from "../../../../harness/patience.ts";
 
 class World {
   readonly nodes = new FakeNamespace();

@@ -29,7 +29,7 @@ export async function bundleReleased(commit: string, folder: string): Promise<st
   return script;
 }
 
-/** Returns the path of a module with the Worker of `test/released/application.ts`. Without a commit it has today's code. */
+/** Returns the path of a module with the Worker of `test/releases/application.ts`. Without a commit it has today's code. */
 export function writeApplication(commit: string | undefined, folder: string): string {
   const paths =
     commit === undefined

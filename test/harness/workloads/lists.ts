@@ -5,8 +5,8 @@
  * then places that run between two of the writers.
  */
 
-import { skip, type Transaction } from "../../src/client/index.ts";
-import { demand } from "../simulation/system/breach.ts";
+import { skip, type Transaction } from "../../../src/client/index.ts";
+import { demand } from "../../simulation/system/breach.ts";
 import { type Call, type Caller, describe, isDenied, sleep, WorkError } from "./caller.ts";
 import type { Ending, Workload } from "./workload.ts";
 

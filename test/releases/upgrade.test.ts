@@ -1,7 +1,7 @@
 /** Upgrades from releases in virtual time: clients are told only what was committed, and all nodes end with one state. */
 
 import { expect, test } from "vitest";
-import { extent } from "../support/extent.ts";
+import { extent } from "../harness/extent.ts";
 import { type Commit, loadRelease, newProjectFormats, previousRelease, releases } from "./nodes.ts";
 import { rollingUpgrade, stoppedUpgrade, type Upgrade, type UpgradeResult } from "./upgrade-run.ts";
 

@@ -1,7 +1,7 @@
 /** The contract of a workload: calls of the client on one name, and the check of what they were promised. */
 
-import type { RaftClient } from "../../src/client/index.ts";
-import type { Random } from "../simulation/core/random.ts";
+import type { RaftClient } from "../../../src/client/index.ts";
+import type { Random } from "../../simulation/core/random.ts";
 import { type Call, Caller, checkEndings, type Connection, sleep } from "./caller.ts";
 
 /** The deployment after its last fault. */

@@ -1,8 +1,8 @@
 /** A program that uses the shipped client over an unreliable connection, and records each of its calls. */
 
-import { connect, type Fetch, type RaftClient, RaftError } from "../../src/client/index.ts";
-import type { Random } from "../simulation/core/random.ts";
-import { demand } from "../simulation/system/breach.ts";
+import { connect, type Fetch, type RaftClient, RaftError } from "../../../src/client/index.ts";
+import type { Random } from "../../simulation/core/random.ts";
+import { demand } from "../../simulation/system/breach.ts";
 
 /** The way from one program to a deployment. */
 export interface Connection {

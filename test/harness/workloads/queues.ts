@@ -1,7 +1,7 @@
 /** `withLock` and `withPermit`. */
 
-import type { KeptPlace, RaftClient } from "../../src/client/index.ts";
-import { Breach, demand } from "../simulation/system/breach.ts";
+import type { KeptPlace, RaftClient } from "../../../src/client/index.ts";
+import { Breach, demand } from "../../simulation/system/breach.ts";
 import { type Call, type Caller, describe, hasCode } from "./caller.ts";
 import { checkHoldings, describeHolding, hold, type Holding, leaseTtlMs } from "./holdings.ts";
 import type { Ending, Workload } from "./workload.ts";

@@ -1,6 +1,6 @@
 /** `once`. */
 
-import { Breach, demand } from "../simulation/system/breach.ts";
+import { Breach, demand } from "../../simulation/system/breach.ts";
 import { type Call, type Caller, describe, isDenied } from "./caller.ts";
 import { checkHoldings, describeHolding, hold, type Holding, leaseTtlMs } from "./holdings.ts";
 import type { Ending, Workload } from "./workload.ts";

@@ -1,7 +1,7 @@
 /** The work of a caller that holds a lock, a permit or the claim of `once`, and the check that such work does not overlap. */
 
-import type { KeptPlace } from "../../src/client/index.ts";
-import { demand } from "../simulation/system/breach.ts";
+import type { KeptPlace } from "../../../src/client/index.ts";
+import { demand } from "../../simulation/system/breach.ts";
 import { type Call, type Caller, sleep, WorkError } from "./caller.ts";
 
 /** One run of the work. */

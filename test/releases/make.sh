@@ -17,4 +17,4 @@ node_modules/.bin/esbuild "$folder/src/worker.ts" --bundle --minify --format=esm
   --conditions=workerd,worker,browser '--external:cloudflare:*' --outfile="$folder/worker.js"
 node -e 'const { readFileSync, writeFileSync } = require("node:fs");
   writeFileSync(process.argv[2], require("node:zlib").brotliCompressSync(readFileSync(process.argv[1])));' \
-  "$folder/worker.js" "test/released/$1${2:+-$2}.js.br"
+  "$folder/worker.js" "test/releases/$1${2:+-$2}.js.br"

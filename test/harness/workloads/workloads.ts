@@ -1,6 +1,6 @@
 /** The workloads that the system simulator and the chaos runs share, by the method of the client that each one calls. */
 
-import type { Random } from "../simulation/core/random.ts";
+import type { Random } from "../../simulation/core/random.ts";
 import { LimitWorkload } from "./limits.ts";
 import { ListWorkload } from "./lists.ts";
 import { OnceWorkload } from "./once.ts";

@@ -11,7 +11,7 @@ import type { KeyValueNode } from "../../src/store/node.ts";
 import type { replicas } from "../../src/classes/caller/replicas.ts";
 import type { replicate } from "../../src/classes/replicate.ts";
 import type { Replicated } from "../../src/classes/replicated.ts";
-import { projectPath } from "../support/source-tree.ts";
+import { projectPath } from "../harness/source-tree.ts";
 
 /** The commits that `make.sh` has stored here, the oldest first. */
 export const releases = [
@@ -91,7 +91,7 @@ export async function loadClient(commit: "9f29c3bf" | "e4259999" | "524590e7" | 
 
 async function load(commit: string, isolate = ""): Promise<unknown> {
   const packed = readFileSync(resolve(import.meta.dirname, `${commit}.js.br`));
-  const platform = pathToFileURL(resolve(projectPath, "test/released/platform.ts")).href;
+  const platform = pathToFileURL(resolve(projectPath, "test/releases/platform.ts")).href;
   const script = brotliDecompressSync(packed).toString().replaceAll('"cloudflare:workers"', JSON.stringify(platform));
   const path = join(tmpdir(), `durable-raft-${commit}-${process.pid}${isolate}.mjs`);
   writeFileSync(path, script);

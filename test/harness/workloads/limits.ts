@@ -1,8 +1,8 @@
 /** `limit`, with a window that outlasts the run, so that its count is exact, or with one that ends again and again. */
 
-import type { LimitResult } from "../../src/client/index.ts";
-import type { Random } from "../simulation/core/random.ts";
-import { demand } from "../simulation/system/breach.ts";
+import type { LimitResult } from "../../../src/client/index.ts";
+import type { Random } from "../../simulation/core/random.ts";
+import { demand } from "../../simulation/system/breach.ts";
 import { type Call, type Caller, describe, isDenied, sleep } from "./caller.ts";
 import type { Ending, Workload } from "./workload.ts";
 
