@@ -19,7 +19,9 @@ const simulated = [
 /** The folders of unit tests that `npm test` without arguments leaves out. vitest's `--exclude` does not reach a project. */
 const slow = [
   "test/**/slow/**",
-  "test/{chaos,classes,fuzz,model,sim}/**",
+  "test/classes/**",
+  "test/runtime/chaos/**",
+  "test/simulation/{core,fuzz,model}/**",
   "test/store/{backup,etcd,http}/**",
   "test/tools/{cli,linearizability,local}/**",
 ];

@@ -41,7 +41,7 @@ export function readTree(folder = projectPath): SourceFile[] {
 export function findModule(ending: string, root = projectPath): string {
   const [path, ...others] = globSync(`src/**/${ending}`, { cwd: root });
   if (path === undefined || others.length > 0) throw new Error(`src must have exactly one ${ending}`);
-  return `../support/${path.replaceAll("\\", "/")}`;
+  return `./${path.replaceAll("\\", "/")}`;
 }
 
 const importStatement =

@@ -24,7 +24,7 @@ const chosen = JSON.parse(process.env[variable] ?? "null") as Mutant | null;
 
 /** Each name begins with that of its list, such as `routing: backlog`. */
 export async function loadGuards(): Promise<readonly Mutant[]> {
-  const files = readdirSync(join(import.meta.dirname, "./guards")).filter((file) => !file.endsWith(".test.ts"));
+  const files = readdirSync(join(import.meta.dirname, "guards")).filter((file) => !file.endsWith(".test.ts"));
   const lists = files.map(async (list) => {
     const { folder = "", guards } = (await import(`./guards/${list}`)) as List;
     return Object.entries(guards).map(([name, [module, text, replacement, file, title]]) => {
@@ -54,7 +54,7 @@ export function removeChosenGuard(): void {
 export function tryWithout(mutant: Mutant): string | null {
   const { file, title } = mutant;
   const isBundled = file.startsWith("e2e/");
-  const project = isBundled ? "e2e" : /^(?:world|system|released)\//.test(file) ? "simulated" : "unit";
+  const project = isBundled ? "e2e" : /^(?:world|system|releases)\//.test(file) ? "simulated" : "unit";
   const command = [
     "node_modules/vitest/vitest.mjs",
     "run",

@@ -31,7 +31,7 @@ export const suites: Readonly<Record<string, (isFree: boolean) => Promise<Suite>
     const { knownSeeds: seeds } = await import("../core/known-seeds.ts");
     return {
       searches: searchesOf(allMutants, allMutants, findInSimulator),
-      known: at("sim/known-seeds.ts", seeds),
+      known: at("simulation/core/known-seeds.ts", seeds),
     };
   },
 
@@ -43,7 +43,7 @@ export const suites: Readonly<Record<string, (isFree: boolean) => Promise<Suite>
     const searches = searchesOf(allMutants, sampledMutants, (mutant, limits) => {
       return findAndConfirm(mutant, trialOf(mutant, isFree), limits);
     });
-    return { searches, known: at("system/mutant-seeds.ts", seeds) };
+    return { searches, known: at("simulation/system/mutant-seeds.ts", seeds) };
   },
 
   async replicated() {

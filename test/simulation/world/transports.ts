@@ -20,7 +20,7 @@ registerHooks({
   },
 });
 
-const bindingPath = `../../${findModule("binding/entrypoint.ts")}`;
+const bindingPath = `../../../${findModule("binding/entrypoint.ts")}`;
 let copies = 0;
 
 /** Call it once for each isolate, before its world begins. */

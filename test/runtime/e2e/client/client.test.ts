@@ -46,7 +46,7 @@ describe("the client does the same", () => {
       stdin: {
         contents: `
           import { connect } from "./src/client/index.ts";
-          import { useClient } from "./test/support/client-scenario.ts";
+          import { useClient } from "./test/harness/client-scenario.ts";
           export const run = async () => [
             await useClient(connect({ url: location.origin }), "browser"),
             await useClient(connect({ url: location.origin, stream: true }), "browser-stream"),

@@ -34,7 +34,7 @@ const scripts = new Map<Release, string>();
 async function bundleRelease(release: Release): Promise<string> {
   const library = release === "present" ? resolve("src/index.ts") : unpack(`${release}-replicated`, folder);
   const contents = `import { Replicated, replicas } from ${JSON.stringify(library)};
-    import { setupsOn } from "./test/released/setups.ts";
+    import { setupsOn } from "./test/releases/setups.ts";
     const { Account, Created, worker } = setupsOn({ Replicated, replicas }, globalThis.statics);
     export { Account, Created, worker as default };`;
   return (await bundle({ stdin: { contents, resolveDir: resolve() } })).script;

@@ -39,7 +39,7 @@ export const guards: Readonly<Record<string, Guard>> = {
     "two calls",
   ],
   "shared commits": [queue, "queue = named.", "queue = new Map().", hot, "two calls"],
-  "own rights": ["../../../client", "server.token(), session", "session", hot, "different bindings"],
+  "own rights": ["../client", "server.token(), session", "session", hot, "different bindings"],
   "silent sender": [queue, "sinceMs > patienceMs", "sinceMs > 9000", hot, "sender's request"],
   "repeated round": [queue, "caller.sent = round", "caller.sent = undefined", hot, "sender's request"],
   "caller that has left": [queue, "left < 0 ?", "true ?", hot, "whose time ends"],
