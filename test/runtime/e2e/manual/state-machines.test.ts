@@ -110,7 +110,7 @@ test("all blocks compile, and the counter has at most 35 lines", () => {
 
 test.each(["counter", "released"] as const)("the page's test passes for the program %s", async (name) => {
   const cwd = join(folder, name);
-  const text = blockOf("Test it", "js").replace("durable-raft/testing", "../../../../src/tools/local/testing.ts");
+  const text = blockOf("Test it", "js").replace("durable-raft/testing", "../../../src/tools/local/testing.ts");
   writeFileSync(join(cwd, "counter.test.mjs"), text);
   const running = promisify(execFile)(process.execPath, ["--test", "--test-reporter=tap"], { cwd });
   expect((await running.catch((error: unknown) => error as { stdout: string })).stdout).toContain("# pass 1");
