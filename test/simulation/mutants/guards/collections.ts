@@ -2,10 +2,8 @@
 
 import type { Guard } from "../guard-mutants.ts";
 
-export const folder = "client/collections";
-
 /** The title selects the properties, and leaves out the examples in the same file. */
-const law = ["client/collections/collection-law", "equals the change of the stored JSON"] as const;
+const law = ["collection-law", "equals the change of the stored JSON"] as const;
 const [hidden, order, update] = ["collection-hidden", "collection-order", "collection-update"];
 
 export const guards: Readonly<Record<string, Guard>> = {

@@ -2,10 +2,8 @@
 
 import type { Guard } from "../guard-mutants.ts";
 
-export const folder = "raft";
-
-const [votes, scenes] = ["vote-handler", "world/faults/lost-writes"];
-const [lost, search] = ["raft/lost-voter", "raft/restart-search"];
+const [votes, scenes] = ["vote-handler", "lost-writes"];
+const [lost, search] = ["lost-voter", "restart-search"];
 
 export const guards: Readonly<Record<string, Guard>> = {
   "restarted leader with a shorter log": [
@@ -25,11 +23,23 @@ export const guards: Readonly<Record<string, Guard>> = {
   "election without the timer": [votes, 'raft.leaderFailed(nowMs, "restart");', "", scenes, "is replaced"],
   "support for a better candidate": [votes, "&& this.supportedTerm !== term", "", lost, "has given way"],
   "overtaken pre-vote": [votes, "if (this.isOvertaken(request, nowMs)) return;", "", search, "is overtaken"],
-  "retry beside a silent voter": ["elections", "if (candidate.isStalled)", "if (false)", search, "split the votes of"],
+  "retry beside a silent voter": [
+    "raft/elections",
+    "if (candidate.isStalled)",
+    "if (false)",
+    search,
+    "split the votes of",
+  ],
   "wait for a responsive voter": ["candidate", "this.responsive.add(from);", ";", lost, "waits after a refusal"],
-  "retries without a known rival": ["elections", "maxRetries : maxBlindRetries", "maxRetries : 4", search, "distant"],
-  "retry for a known rival": ["elections", "this.challenged = current;", "", lost, "only twice"],
-  "wait for a rival": ["elections", "current.responsive.add(request.from);", "", lost, "about to win"],
-  "awaited former leader": ["elections", "comeback.isAwaited = true;", "", search, "its young leader"],
-  "first cause of an election": ["elections", "transfer || !this.hasCampaigned", "true", lost, "the first cause"],
+  "retries without a known rival": [
+    "raft/elections",
+    "maxRetries : maxBlindRetries",
+    "maxRetries : 4",
+    search,
+    "distant",
+  ],
+  "retry for a known rival": ["raft/elections", "this.challenged = current;", "", lost, "only twice"],
+  "wait for a rival": ["raft/elections", "current.responsive.add(request.from);", "", lost, "about to win"],
+  "awaited former leader": ["raft/elections", "comeback.isAwaited = true;", "", search, "its young leader"],
+  "first cause of an election": ["raft/elections", "transfer || !this.hasCampaigned", "true", lost, "the first cause"],
 };

@@ -2,9 +2,7 @@
 
 import type { Guard } from "../guard-mutants.ts";
 
-const scene = ["world/fleet/fleet", "rooms keep their writes"] as const;
-
-export const folder = "classes/transfer";
+const scene = ["fleet", "rooms keep their writes"] as const;
 
 export const guards: Readonly<Record<string, Guard>> = {
   "values move back": ["plain-copy", "putValues(kv, page);", "continue;", ...scene],

@@ -2,15 +2,9 @@
 
 import type { Guard } from "../guard-mutants.ts";
 
-export const folder = "store/model";
-
-const [tables, usage, stored] = [
-  "../machine/mvcc/key-tables",
-  "../machine/space/usage",
-  "../machine/space/stored-usages",
-];
-const [conversion, ids] = ["store/machine/slow/conversion", "store/machine/lease/lease-ids"];
-const upgrades = "world/upgrades/conversion";
+const [tables, usage, stored] = ["key-tables", "usage", "stored-usages"];
+const [conversion, ids] = ["slow/conversion", "lease-ids"];
+const upgrades = "upgrades/conversion";
 const agree = "wherever the rules change";
 
 export const guards: Readonly<Record<string, Guard>> = {
@@ -31,27 +25,21 @@ export const guards: Readonly<Record<string, Guard>> = {
   "past reads find recent deletions": [tables, "h.position >= ", "h.position > ", conversion, agree],
   "steps of the conversion": [tables, "next = position;", "", conversion, "bounded steps"],
   "limits during the conversion": [
-    "../machine/mvcc/key-index",
+    "key-index",
     "this.tables.isMixed",
     "!this.tables.isApart",
     conversion,
     "until they have moved",
   ],
   "stopped conversion after a start": [tables, "row?.is_stopped === 1", "false", conversion, "short of space"],
-  "conversion waits for sizes": [
-    "../machine/machine",
-    "&& this.knowsAllSizes());",
-    "&& true);",
-    upgrades,
-    "away at first",
-  ],
-  "timers need their cause": ["../machine/machine", "&& !this.knowsAllSizes()", "&& false", upgrades, "no timer"],
+  "conversion waits for sizes": ["machine", "&& this.knowsAllSizes());", "&& true);", upgrades, "away at first"],
+  "timers need their cause": ["machine", "&& !this.knowsAllSizes()", "&& false", upgrades, "no timer"],
   "usages wait for the format": [usage, "!this.index.tables.isApart || !(", "!(", conversion, "write nothing"],
   "usages before a compaction": [stored, " || meta.forgottenPosition >= position", "", conversion, "counts no key"],
   "usages after a large deletion": [usage, "this.isOutdated ||= ", "", conversion, "counts no key"],
-  "ids after a raise": ["../machine/schema", "if (withLeases) ", "", ids, "share no lease id"],
+  "ids after a raise": ["machine/schema", "if (withLeases) ", "", ids, "share no lease id"],
   "prediction of the first id": [
-    "../machine/machine",
+    "machine",
     "(this.beginsConversion(rules) && hasTtl(command))",
     "false",
     ids,

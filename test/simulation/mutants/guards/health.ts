@@ -2,11 +2,7 @@
 
 import type { Guard } from "../guard-mutants.ts";
 
-const [peers, findings, scenes] = [
-  "deployment/health/unheard-peers",
-  "deployment/health/findings",
-  "world/monitoring/findings",
-];
+const [peers, findings, scenes] = ["unheard-peers", "findings", "monitoring/findings"];
 
 export const guards: Readonly<Record<string, Guard>> = {
   "view of the leader": [

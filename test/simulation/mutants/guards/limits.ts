@@ -2,25 +2,19 @@
 
 import type { Guard } from "../guard-mutants.ts";
 
-const call = "store/service/coordination/rate-limit";
-const [memory, command] = ["store/service/coordination/full-windows", "store/machine/rate-limits"];
-const read = "store/service/coordination/stored-window";
-const [scenes, model, deploys] = ["world/client/limits", "store/machine/slow/model", "world/upgrades/mixed-workers"];
+const call = "service/coordination/rate-limit";
+const [memory, command] = ["full-windows", "rate-limits"];
+const read = "stored-window";
+const [scenes, model, deploys] = ["limits", "model", "mixed-workers"];
 
 export const guards: Readonly<Record<string, Guard>> = {
   "bound of the command": [command, "costOf(before) + cost <= max", "costOf(before) <= max", model, "equal results"],
   "last end of a slice": [command, "merged.at(-1)", "merged.at(0)", scenes, "one slice"],
   "renewed lease": [command, "lease.expiresAtMs >= nowMs + windowMs", "true", scenes, "first lease"],
   "absorbed slices": [command, "[put, ...absorbed]", "[put]", deploys, "sliding limit"],
-  "command waits for its rules": [
-    "store/model/capabilities",
-    'kind: "rateLimits"',
-    "kind: original",
-    "store/model/capabilities",
-    "",
-  ],
-  "derived past lease": ["store/machine/read/past-facts", "ttlMs === undefined", "true", scenes, "past revision"],
-  "recorded end": ["store/model/rate-window", "Math.min(endMs, ", "Math.min(", scenes, "into a new group"],
+  "command waits for its rules": ["capabilities", 'kind: "rateLimits"', "kind: original", "capabilities", ""],
+  "derived past lease": ["past-facts", "ttlMs === undefined", "true", scenes, "past revision"],
+  "recorded end": ["rate-window", "Math.min(endMs, ", "Math.min(", scenes, "into a new group"],
   "cluster time": [read, "inClusterTime: true", "inClusterTime: false", scenes, "overload"],
   "count of a transaction": [call, 'result?.status === "txn"', "false", deploys, "counted by a transaction"],
   "remembered refusal": [call, "windows.refused(group, command, counted, sentMs)", "void 0", scenes, "overload"],
@@ -38,12 +32,12 @@ export const guards: Readonly<Record<string, Guard>> = {
   "own reset": [memory, "known.sentMs <=", "Infinity <=", scenes, "reset or refund"],
   "ended uses": [memory, "leftMs > ageMs", "true", scenes, "stops no"],
   "digest of the whole name": [
-    "client/base/limit-name",
+    "limit-name",
     '"SHA-256", bytes',
     '"SHA-256", bytes.slice(0, 256)',
     scenes,
     "any amount",
   ],
-  "own count of a route": ["client/adapters/hono", "firstMax = used", "firstMax = new Map()", scenes, "page views"],
-  "open only in an outage": ["client/adapters/hono", "isOutage(error) &&", "", scenes, "fails open"],
+  "own count of a route": ["hono", "firstMax = used", "firstMax = new Map()", scenes, "page views"],
+  "open only in an outage": ["hono", "isOutage(error) &&", "", scenes, "fails open"],
 };

@@ -2,9 +2,7 @@
 
 import type { Guard } from "../guard-mutants.ts";
 
-export const folder = "client";
-
-const [file, transaction] = ["client/slow/lists", "transactions/transaction"];
+const [file, transaction] = ["lists", "transaction"];
 
 export const guards: Readonly<Record<string, Guard>> = {
   "reverse list compares the wrong side": [
@@ -23,7 +21,7 @@ export const guards: Readonly<Record<string, Guard>> = {
   ],
   "own deletion shortens a list": [transaction, "total + own.length", "total", file, "a transaction's list"],
   "pages of a collection show different states": [
-    "collections/collection",
+    "collection",
     "return { entries: found, cursor: page.cursor, revision };",
     "return { entries: found, cursor: page.cursor, revision: undefined };",
     file,

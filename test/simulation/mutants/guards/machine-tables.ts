@@ -2,11 +2,11 @@
 
 import type { Guard } from "../guard-mutants.ts";
 
-const [store, start] = ["machines/snapshot/machine-snapshots", "machines/snapshot/machine-start"];
-const [replica, pace] = ["node/divergence/replica", "node/divergence/write-pace"];
-const lastCopy = "world/machines/last-copy";
-const unit = "machines/snapshot/machine-snapshots";
-const [released, comparison] = ["world/machines/released-tables", "world/machines/comparison"];
+const [store, start] = ["machine-snapshots", "machine-start"];
+const [replica, pace] = ["replica", "write-pace"];
+const lastCopy = "last-copy";
+const unit = "machine-snapshots";
+const [released, comparison] = ["released-tables", "machines/comparison"];
 
 export const guards: Readonly<Record<string, Guard>> = {
   "cut outlasts a dropped table": [store, "return this.cutNames.has(name);", "return false;", unit, "commands define"],
@@ -14,10 +14,10 @@ export const guards: Readonly<Record<string, Guard>> = {
   "any definition ends a cut": [store, " && !this.cutNames.has(name)", "", unit, "outlasts definitions"],
   "undone command hides the cut": [store, "this.cutTriggers().length > 0", "false", unit, "commands define"],
   "spoiled cut is sent": [
-    "node/snapshot/snapshot-transfer",
+    "snapshot-transfer",
     "this.host.snapshots.isCutSpoiled === true",
     "false",
-    "world/machines/backups",
+    "machines/backups",
     "fails aloud",
   ],
   "first rows return": [start, "this.changes.size > 0 && !this.hasDefined", "false", unit, "0.9.0 either"],
@@ -28,23 +28,17 @@ export const guards: Readonly<Record<string, Guard>> = {
   "receiver forgets the sender's gaps": [store, "...(sent?.gaps ?? []), ", "", unit, "whichever nodes"],
   "doubtful rows are erased": [store, "setAside(sql, entry);", "void entry;", lastCopy, "an operator has chosen"],
   "restore erases a follower's table": [
-    "machines/caller/restore",
+    "caller/restore",
     "if (table !== undefined)",
     "if (false)",
     lastCopy,
     "all rows",
   ],
   "export of 0.9.0 replaces a whole copy": [store, "if (gap === undefined) return", "return", released, "an export of"],
-  "rollback goes unnoticed": [
-    "machines/snapshot/state-record",
-    "row?.anchor === anchorOf(sql)",
-    "row",
-    released,
-    "a rollback has",
-  ],
-  "partial nodes outvote": ["node/divergence/check-rounds", "!report.isPartial", "true", released, "the comparison"],
+  "rollback goes unnoticed": ["state-record", "row?.anchor === anchorOf(sql)", "row", released, "a rollback has"],
+  "partial nodes outvote": ["check-rounds", "!report.isPartial", "true", released, "the comparison"],
   "reads are compared": [pace, "this.urgent > 0 || this.unchecked > 0", "true", comparison, "no checks"],
   "single writes are never compared": [pace, " || this.unchecked >= least", "", comparison, "single writes"],
   "followers serve in a dispute": [replica, "...(dispute !== undefined && { dispute }),", "", comparison, "every node"],
-  "any leader rebuilds": ["node/turn/driver", "source !== part.message.from", "false", comparison, "another leader's"],
+  "any leader rebuilds": ["driver", "source !== part.message.from", "false", comparison, "another leader's"],
 };

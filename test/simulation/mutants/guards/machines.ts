@@ -2,15 +2,11 @@
 
 import type { Guard } from "../guard-mutants.ts";
 
-const [group, calls, given] = [
-  "group/client/machine-calls",
-  "machines/calls/export-calls",
-  "node/protocol/given-bytes",
-];
-const unlisted = "group/administration/unlisted";
-const [restores, numbers] = ["world/machines/restores", "world/machines/numbers"];
-const [brake, timers] = ["node/turn/timer-brake", "world/machines/timers"];
-const oracle = ["world/machines/oracle", "seed"] as const;
+const [group, calls, given] = ["machine-calls", "export-calls", "given-bytes"];
+const unlisted = "unlisted";
+const [restores, numbers] = ["restores", "numbers"];
+const [brake, timers] = ["timer-brake", "machines/timers"];
+const oracle = ["oracle", "seed"] as const;
 
 export const guards: Readonly<Record<string, Guard>> = {
   "command shares the caller's buffer": [given, "return new Uint8Array(given);", "return given;", ...oracle],
@@ -21,7 +17,7 @@ export const guards: Readonly<Record<string, Guard>> = {
   "restore promotes learners": [calls, 'promoting ? "voter" : member.role', '"voter"', ...oracle],
   "repeated restore loses writes": [calls, "restored.awaitsMembers === true", "false", restores, "its repetition"],
   "finished restore is never repeated": [
-    "node/node-lifecycle",
+    "node-lifecycle",
     "noteReturnedMembers(memberships, configuration);",
     "",
     restores,
@@ -31,16 +27,10 @@ export const guards: Readonly<Record<string, Guard>> = {
   "timer without writes has no brake": [brake, "Math.min(overdueMs, maxPauseMs)", "0", timers, "changes nothing"],
   "long work is slowed": [brake, "this.watch.rowsWritten() === this.rowsBefore", "true", timers, "long work"],
   "brake holds the next timer": [brake, "timerMs !== this.timerMs || ", "", timers, "changes nothing"],
-  "slow part ends an export": ["machines/caller/export", "opened?.remind()", "undefined", restores, "five minutes"],
-  "download continues in another file": [
-    "group/backups/export-bucket",
-    "rest?.etag === etag",
-    "rest",
-    restores,
-    "continued",
-  ],
+  "slow part ends an export": ["caller/export", "opened?.remind()", "undefined", restores, "five minutes"],
+  "download continues in another file": ["export-bucket", "rest?.etag === etag", "rest", restores, "continued"],
   "restore lowers the index": [calls, "described.index ?? 0", "0", numbers, "clocks"],
   "creation lowers the index": [unlisted, "Math.max(...indexes)", "0", numbers, "clocks"],
-  "creations disagree": ["node/node-tables", "return decided.startMs;", "return startMs;", numbers, "at once"],
+  "creations disagree": ["node-tables", "return decided.startMs;", "return startMs;", numbers, "at once"],
   "creation of 0.9.0 is not continued": [unlisted, "startMsOf(living[0].groupId)", "Date.now()", numbers, "has begun"],
 };

@@ -2,19 +2,11 @@
 
 import type { Guard } from "../guard-mutants.ts";
 
-const [puts, ring] = ["store/machine/sure-puts", "store/machine/idempotency/idempotency-table"];
-const [keys, applier, proposals] = [
-  "store/machine/idempotency/deduplicator",
-  "node/turn/applier",
-  "node/turn/proposals",
-];
-const [rows, batches, scenes] = ["store/machine/sure-puts", "node/turn/group-commit", "world/store/busy-puts"];
-const [runs, lines] = ["store/machine/idempotency/key-runs", "store/machine/idempotency/line-runs"];
-const [hub, groups, unwatched] = [
-  "store/machine/watch/watch-hub",
-  "store/machine/watch/delivery",
-  "store/machine/watch/unwatched",
-];
+const [puts, ring] = ["sure-puts", "idempotency-table"];
+const [keys, applier, proposals] = ["deduplicator", "applier", "turn/proposals"];
+const [rows, batches, scenes] = ["sure-puts", "group-commit", "busy-puts"];
+const [runs, lines] = ["key-runs", "line-runs"];
+const [hub, groups, unwatched] = ["watch-hub", "delivery", "unwatched"];
 
 export const guards: Readonly<Record<string, Guard>> = {
   "earlier revisions": [puts, "revision + puts.length + 1", "revision + 1", rows, "the client's puts"],
@@ -43,27 +35,15 @@ export const guards: Readonly<Record<string, Guard>> = {
   "lease ids beside a watch": [puts, "leaseSequence: own.sequence", "leaseSequence: sequence", scenes, "restarts"],
   "put without a lease": [puts, "lease.ttlMs > 0", "true", rows, "their lease ids"],
   "used lease id": [puts, "own.sequence > sequence + 1", "false", rows, "is in use"],
-  "replaced entry": [
-    puts,
-    "isSame(puts[position]?.entry, entry)",
-    "position < puts.length",
-    "store/machine/predictions",
-    "replaced",
-  ],
-  "applied puts": ["store/machine/machine", "this.surePuts.clear();", "", "store/machine/predictions", "has changed"],
+  "replaced entry": [puts, "isSame(puts[position]?.entry, entry)", "position < puts.length", "predictions", "replaced"],
+  "applied puts": ["machine", "this.surePuts.clear();", "", "predictions", "has changed"],
   subscribers: [applier, "this.driver.subscriptions.mayWant(data)", "false", scenes, "a watch on"],
   "watched key": [groups, "this.ofKeys.has(key)", "false", unwatched, "of the key"],
   "watched range": [groups, "(isFound = true)", "undefined", unwatched, "of a range"],
   "watch that is behind": [hub, "...this.behind, ...this.waiting", "...this.waiting", unwatched, "is behind"],
   "watch of the future": [hub, "...this.behind, ...this.waiting", "...this.behind", unwatched, "future"],
-  "other commands": [
-    "store/machine/machine",
-    "put !== null && !this",
-    "put === null || !this",
-    unwatched,
-    "other command",
-  ],
-  "short hold": ["node/turn/hold-time", "nowMs - this.lastCommandMs < busyMs / 2", "true", scenes, "lone put"],
+  "other commands": ["machine", "put !== null && !this", "put === null || !this", unwatched, "other command"],
+  "short hold": ["hold-time", "nowMs - this.lastCommandMs < busyMs / 2", "true", scenes, "lone put"],
   "one batch in flight": [proposals, "this.awaitsCommit ? maxRoundWaitMs : pauseMs", "pauseMs", scenes, "busy put"],
   "responses first": [proposals, "? responsesMs : 0", "? 0 : 0", scenes, "busy put"],
   "appends before the apply": [proposals, " || this.followsApply", "", batches, "has to be applied"],

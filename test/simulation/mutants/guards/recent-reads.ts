@@ -2,7 +2,7 @@
 
 import type { Guard } from "../guard-mutants.ts";
 
-const [reads, scenes] = ["group/client/recent-reads", "world/client/recent-reads"];
+const [reads, scenes] = ["client/recent-reads", "recent-reads"];
 
 export const guards: Readonly<Record<string, Guard>> = {
   "cache counts the node's age": [reads, "Date.now() - ageAtNodeMs", "Date.now()", scenes, "1800 ms ago"],
@@ -12,11 +12,11 @@ export const guards: Readonly<Record<string, Guard>> = {
     reads,
     "position.generation >= minGeneration",
     "true",
-    "store/http/bookmark",
+    "bookmark",
     "a cached answer",
   ],
   "shared update passes its bookmark on": [
-    "client/transactions/update-queue",
+    "update-queue",
     "caller.update.api.follow(api)",
     "void caller",
     scenes,

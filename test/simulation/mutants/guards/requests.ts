@@ -2,17 +2,11 @@
 
 import type { Guard } from "../guard-mutants.ts";
 
-const [keys, limits] = ["world/store/numbered-keys", "client/transport/platform-limits"];
+const [keys, limits] = ["numbered-keys", "platform-limits"];
 
 export const guards: Readonly<Record<string, Guard>> = {
-  "one series of keys": [
-    "client/transport/numbered-keys",
-    "return allSeries.",
-    "return new Map().",
-    keys,
-    "each request",
-  ],
-  "number outside the hash": ["store/service/access/guard", "runKey.exec(name)", "null", keys, "named token"],
+  "one series of keys": ["numbered-keys", "return allSeries.", "return new Map().", keys, "each request"],
+  "number outside the hash": ["access/guard", "runKey.exec(name)", "null", keys, "named token"],
   "lasting refusal": ["client/base/errors", "!isLasting", "true", limits, "refused retry"],
-  "stream outlasts a quota": ["client/transport/resume", "hasBegun = true", "", limits, "has begun"],
+  "stream outlasts a quota": ["resume", "hasBegun = true", "", limits, "has begun"],
 };

@@ -5,7 +5,7 @@ import type { Guard } from "../guard-mutants.ts";
 import { guards as maintenance } from "./maintenance.ts";
 import { guards as moves } from "./moves.ts";
 
-const [table, story, crowd] = ["store/model/private-keys", "world/story/story", "world/story/crowd"];
+const [table, story, crowd] = ["private-keys", "story", "crowd"];
 
 /** These have tests of their own. The twin must find them too, without an assertion that was written for them. */
 const forTheTwin = [
@@ -23,32 +23,32 @@ const forTheTwin = [
 export const guards: Readonly<Record<string, Guard>> = {
   ...Object.fromEntries(forTheTwin),
   "old claim is restored": [table, "claim: running,", "claim: usual,", story, ""],
-  "old claim is imported": ["store/backup/import/import", "!this.takes(dumped)", "false", story, ""],
+  "old claim is imported": ["import/import", "!this.takes(dumped)", "false", story, ""],
   "move leaves objects": [
-    "tools/cli/commands/backup",
+    "commands/backup",
     "inGroupsAndObjects(command, inGroups, savingObjects)",
     "inGroups()",
     story,
     "",
   ],
   "restore looks like a commit": [
-    "store/service/access/receipts",
+    "access/receipts",
     "await this.isRewritten(item)",
     "false",
-    "store/machine/slow/repetitions",
+    "slow/repetitions",
     "after a restore by",
   ],
   "turn is listed": [table, '...running, shown: "below"', "...running", story, ""],
-  "common prefix": ["store/service/access/receipt-keys", "access.prefixes.length < 2", "true", table, "prefixes"],
+  "common prefix": ["receipt-keys", "access.prefixes.length < 2", "true", table, "prefixes"],
   "restore hides a neighbour's unfinished one": [
-    "store/backup/restore/progress",
+    "restore/progress",
     "(prefix === emptyDigest || prefix === other.prefix)",
     "true",
     crowd,
     "",
   ],
   "export has a receipt without its writes": [
-    "tools/cli/raft-store",
+    "raft-store",
     "Buffer.from(companions).toString(), revision)",
     "Buffer.from(companions).toString(), wanted)",
     crowd,

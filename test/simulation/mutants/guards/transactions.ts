@@ -2,12 +2,10 @@
 
 import type { Guard } from "../guard-mutants.ts";
 
-export const folder = "client/transactions";
-
 const [queue, round] = ["update-queue", "update-round"];
-const [order, waits] = ["client/transactions/call-order", "client/transactions/waits"];
-const own = "client/transactions/own-calls";
-const [whole, hot, tokens] = ["world/client/transactions", "world/client/hot-key", "store/machine/slow/repetitions"];
+const [order, waits] = ["call-order", "waits"];
+const own = "own-calls";
+const [whole, hot, tokens] = ["transactions", "hot-key", "slow/repetitions"];
 
 export const guards: Readonly<Record<string, Guard>> = {
   "receipt of a transaction": ["optimistic", "receipt?.isAbsent ?? []", "[]", whole, "deliveries"],
@@ -39,7 +37,7 @@ export const guards: Readonly<Record<string, Guard>> = {
     "two calls",
   ],
   "shared commits": [queue, "queue = named.", "queue = new Map().", hot, "two calls"],
-  "own rights": ["../client", "server.token(), session", "session", hot, "different bindings"],
+  "own rights": ["client", "server.token(), session", "session", hot, "different bindings"],
   "silent sender": [queue, "sinceMs > patienceMs", "sinceMs > 9000", hot, "sender's request"],
   "repeated round": [queue, "caller.sent = round", "caller.sent = undefined", hot, "sender's request"],
   "caller that has left": [queue, "left < 0 ?", "true ?", hot, "whose time ends"],

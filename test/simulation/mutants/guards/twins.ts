@@ -2,34 +2,32 @@
 
 import type { Guard } from "../guard-mutants.ts";
 
-const stories = ["e2e/wrapped/random-stories", "newest date"] as const;
-const oldest = ["e2e/wrapped/random-stories", "oldest"] as const;
-
-export const folder = "classes";
+const stories = ["random-stories", "newest date"] as const;
+const oldest = ["random-stories", "oldest"] as const;
 
 export const guards: Readonly<Record<string, Guard>> = {
   "listener reaches the next instance": ["class-host", "life && ownContext(ctx, life)", "life && ctx", ...stories],
   "deposed leader returns its result": [
-    "wrapped/life",
+    "life",
     "make: () => resolve(), refuse }",
     "make: () => resolve(), refuse, isUpload: true }",
     ...stories,
   ],
   "handle outlives a transaction that threw": [
-    "wrapped/transaction-handle",
+    "transaction-handle",
     "transaction.ending === null",
     '(transaction.ending ?? "threw") === "threw"',
     ...stories,
   ],
   "transaction runs during a lock": [
-    "wrapped/critical-sections",
+    "critical-sections",
     "return hasEnded ? [] : this.queueOf(this.open.at(-1))",
     "return hasEnded ? [] : this.transactions.length === 0 && this.waiting[0] instanceof Transaction ? this.waiting : this.queueOf(this.open.at(-1))",
     ...stories,
   ],
-  "deleteAll ignores the flags": ["machine/erasure", "if (deleteAllDeletesAlarm)", "if (true)", ...oldest],
+  "deleteAll ignores the flags": ["erasure", "if (deleteAllDeletesAlarm)", "if (true)", ...oldest],
   "upload loses its length": ["codec/http", "cf, body, length: source?.length", "cf, body, length: null", ...stories],
   "gzip is compressed twice": ["codec/http", "if (isEncoded(response as Response))", "if (false)", ...stories],
   "buffers are refused": ["codec/body", "chunk instanceof ArrayBuffer", "false", ...stories],
-  "signal is ignored": ["caller/wrapped-fetch", 'signal.addEventListener("abort", listener)', "void 0", ...stories],
+  "signal is ignored": ["wrapped-fetch", 'signal.addEventListener("abort", listener)', "void 0", ...stories],
 };
