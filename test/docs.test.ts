@@ -50,6 +50,17 @@ test.each(["receipt", "wrapped class"])("each guide explains “%s” in the par
   expect(unexplained).toEqual([]);
 });
 
+test("only the upgrade steps, the changelog and the page on formats name an earlier release", () => {
+  const releasesIn = (text: string): string[] => text.match(/(?<![\d.])\d+\.\d+\.\d+(?!\.?\d)/g) ?? [];
+  const headings = textOf("CHANGELOG.md").match(/^## .+/gm) ?? [];
+  // The first heading is the present release, and 0.2.0 has none.
+  const earlier = [...headings.slice(1).flatMap(releasesIn), "0.2.0"];
+  const naming = markdown.filter(({ text }) => releasesIn(text).some((release) => earlier.includes(release)));
+  expect(new Set(naming.map(({ path }) => path))).toEqual(
+    new Set(["CHANGELOG.md", "UPGRADING.md", "docs/internals/formats.md"]),
+  );
+});
+
 test("an index lists every page", () => {
   const listed = ["docs/README.md", "docs/internals/README.md"].flatMap((index) =>
     linksIn(textOf(index)).map((target) => posix.join(dirname(index), target.replace(/#.*/, ""))),

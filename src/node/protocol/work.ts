@@ -13,7 +13,7 @@ export interface WorkItem {
   readonly lane: string | null;
   /** A `waiting` effect is behind an earlier one. A `failing` item is retried, and one that is `set_aside` is not. */
   readonly state: "pending" | "waiting" | "failing" | "set_aside";
-  /** When the effect was recorded, or when the method is first due. Null for an effect that 0.10.0 has recorded. */
+  /** When the effect was recorded, or when the method is first due. Null if the effect was stored without that time. */
   readonly sinceMs: number | null;
   /** The number of failed attempts. */
   readonly attempts: number;
