@@ -3,8 +3,8 @@
 import { mkdirSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { stopBundler } from "../src/tools/local/bundle.ts";
-import { bundleConsole, consoleModule, labFile, siteHeaders, withLab } from "./lib/console.ts";
-import { projectPath } from "./lib/deployment.ts";
+import { bundleConsole, consoleModule, labFile, siteHeaders, withLab } from "../src/tools/bundles/console.ts";
+import { projectPath } from "../src/tools/bundles/project-path.ts";
 
 const files = await bundleConsole();
 const site = await withLab(files);

@@ -8,8 +8,8 @@
 import { appendFileSync, copyFileSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { buildSync } from "esbuild";
-import { projectPath } from "./lib/deployment.ts";
-import { noticesOf } from "./lib/notices.ts";
+import { projectPath } from "../src/tools/bundles/project-path.ts";
+import { noticesOf } from "../src/tools/bundles/notices.ts";
 
 const outfile = join(projectPath, "dist/development.js");
 const { metafile } = buildSync({

@@ -4,7 +4,7 @@ import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { buildSync } from "esbuild";
 import { joinedFiles, type JoinedModules, joinedName } from "../src/tools/local/joined-library.ts";
-import { projectPath } from "./lib/deployment.ts";
+import { projectPath } from "../src/tools/bundles/project-path.ts";
 
 const root = join(projectPath, "dist");
 const common = { absWorkingDir: root, format: "esm", logLevel: "warning" } as const;

@@ -3,8 +3,8 @@
 import { writeFileSync } from "node:fs";
 import { resolve } from "node:path";
 import { stopBundler } from "../src/tools/local/bundle.ts";
-import { projectPath } from "./lib/deployment.ts";
-import { buildLiveModule } from "./lib/live-module.ts";
+import { projectPath } from "../src/tools/bundles/project-path.ts";
+import { buildLiveModule } from "../src/tools/bundles/live-module.ts";
 
 const text = JSON.stringify(await buildLiveModule());
 writeFileSync(

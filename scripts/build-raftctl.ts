@@ -2,7 +2,7 @@
 
 import { mkdirSync, writeFileSync } from "node:fs";
 import { resolve } from "node:path";
-import { bundleRaftctl } from "./lib/raftctl.ts";
+import { bundleRaftctl } from "../src/tools/bundles/raftctl.ts";
 
 const folder = resolve(import.meta.dirname, "../dist");
 mkdirSync(folder, { recursive: true });

@@ -3,7 +3,7 @@
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { parseArgs } from "node:util";
-import { readStoryFiles, storiesPath } from "./lib/lab.ts";
+import { readStoryFiles, storiesPath } from "../src/tools/bundles/lab.ts";
 import { replayFile, titleOf } from "../src/tools/lab/engine/scenario-file.ts";
 
 const usage = `npm run scenarios -- [--update] [NAME…]

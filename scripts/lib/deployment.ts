@@ -7,11 +7,11 @@ import { readMembers } from "../../src/support/settings/env.ts";
 import { firstVariables } from "../../src/tools/local/first-variables.ts";
 import type { MemberSpecification } from "../../src/node/protocol/calls.ts";
 import { isObject } from "../../src/support/json/json.ts";
+import { projectPath } from "../../src/tools/bundles/project-path.ts";
 
+export { projectPath };
 export { generateMembers } from "../../src/tools/local/stored-members.ts";
 
-/** The folder of package.json and wrangler.toml. */
-export const projectPath = resolve(import.meta.dirname, "../..");
 export const deploymentPath = resolve(projectPath, "wrangler.toml");
 
 export interface Deployment {

@@ -3,7 +3,7 @@
 import { type ClusterSettings, type LocalCluster, runCluster } from "../../src/tools/local/local-cluster.ts";
 import type { LocalWorker } from "../../src/tools/local/local-worker.ts";
 import type { Project } from "../../src/tools/local/project.ts";
-import { consoleName, consoleWorker } from "./console.ts";
+import { consoleName, consoleWorker } from "../../src/tools/bundles/console.ts";
 import { readDeployment } from "./deployment.ts";
 import { withOwnFormats } from "./next-formats.ts";
 

@@ -6,7 +6,7 @@ import { dirname, join, posix, relative } from "node:path";
 import { parseArgs } from "node:util";
 import { stopBundler } from "../../src/tools/local/bundle.ts";
 import { projectPath } from "../lib/deployment.ts";
-import { bundleLab } from "../lib/lab.ts";
+import { bundleLab } from "../../src/tools/bundles/lab.ts";
 import { findBrokenLinks } from "./broken-links.ts";
 import { definedNames } from "./defined-names.ts";
 import { checkInBrowser } from "./in-browser.ts";

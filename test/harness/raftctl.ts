@@ -5,7 +5,7 @@ import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
 import { transformSync } from "esbuild";
-import { bundleRaftctl } from "../../scripts/lib/raftctl.ts";
+import { bundleRaftctl } from "../../src/tools/bundles/raftctl.ts";
 
 export interface Result {
   readonly code: number | null;

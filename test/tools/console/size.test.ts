@@ -3,7 +3,7 @@
 import { gzipSync } from "node:zlib";
 import { build } from "esbuild";
 import { expect, test } from "vitest";
-import { bundleConsole, consoleModule, labFile, withLab } from "../../../scripts/lib/console.ts";
+import { bundleConsole, consoleModule, labFile, withLab } from "../../../src/tools/bundles/console.ts";
 import { projectPath } from "../../harness/source-tree.ts";
 
 test("the console loads less than 100 kB, compressed, for any one view, until it draws a chart", async () => {

@@ -1,7 +1,7 @@
 /** Replays the stories of the laboratory, with all rules and with each broken one. */
 
 import { afterEach, describe, expect, test } from "vitest";
-import { readStoryFiles } from "../../../scripts/lib/lab.ts";
+import { readStoryFiles } from "../../../src/tools/bundles/lab.ts";
 import { brokenRules } from "../../../src/tools/lab/engine/broken-rules.ts";
 import { replayFile } from "../../../src/tools/lab/engine/scenario-file.ts";
 import { startOf } from "../../../src/tools/lab/run/plan.ts";

@@ -1,6 +1,6 @@
 /** The stories of the laboratory, and the damage that each broken rule does in its story. */
 
-import { readStoryFiles } from "../../../scripts/lib/lab.ts";
+import { readStoryFiles } from "../../../src/tools/bundles/lab.ts";
 import { storyOf } from "../../../src/tools/lab/run/story.ts";
 
 export const stories = Object.entries(readStoryFiles()).map(([name, text]) => storyOf(name, text));

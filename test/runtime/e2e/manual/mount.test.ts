@@ -5,7 +5,7 @@ import { join } from "node:path";
 import { chromium } from "playwright-core";
 import { afterAll, beforeAll, expect, test } from "vitest";
 import { findBrowser } from "../../../../scripts/lib/browser.ts";
-import { bundleConsole, consoleModule } from "../../../../scripts/lib/console.ts";
+import { bundleConsole, consoleModule } from "../../../../src/tools/bundles/console.ts";
 import { readDeployment } from "../../../../scripts/lib/deployment.ts";
 import { startCluster, type TestCluster } from "../../../../src/tools/local/testing.ts";
 import { readBlocks } from "../../../harness/examples.ts";

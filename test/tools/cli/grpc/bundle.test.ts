@@ -3,7 +3,7 @@
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
-import { bundleRaftctl } from "../../../../scripts/lib/raftctl.ts";
+import { bundleRaftctl } from "../../../../src/tools/bundles/raftctl.ts";
 import { projectPath } from "../../../harness/source-tree.ts";
 
 const { metafile, text } = bundleRaftctl();

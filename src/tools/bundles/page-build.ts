@@ -1,7 +1,7 @@
 /** The options with which esbuild bundles a page for browsers, in memory. */
 
 import type { BuildOptions } from "esbuild";
-import { projectPath } from "./deployment.ts";
+import { projectPath } from "./project-path.ts";
 
 export const pageBuild = {
   absWorkingDir: projectPath,

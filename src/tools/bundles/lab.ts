@@ -4,7 +4,7 @@ import { createHash } from "node:crypto";
 import { readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { build } from "esbuild";
-import { projectPath } from "./deployment.ts";
+import { projectPath } from "./project-path.ts";
 import { noticesOf } from "./notices.ts";
 import { pageBuild } from "./page-build.ts";
 

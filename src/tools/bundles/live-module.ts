@@ -1,7 +1,7 @@
 /** Builds `durable-raft/live` as one module of plain JavaScript, for pages without a bundler. */
 
 import { build } from "esbuild";
-import { projectPath } from "./deployment.ts";
+import { projectPath } from "./project-path.ts";
 
 export async function buildLiveModule(): Promise<string> {
   const result = await build({

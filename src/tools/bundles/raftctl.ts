@@ -1,12 +1,12 @@
 /** Bundles `raftctl` with its packages into one file for Node. */
 
-import { resolve } from "node:path";
 import { buildSync, type Metafile } from "esbuild";
 import { noticesOf } from "./notices.ts";
+import { projectPath } from "./project-path.ts";
 
 export function bundleRaftctl(): { readonly text: string; readonly metafile: Metafile } {
   const { outputFiles, metafile } = buildSync({
-    absWorkingDir: resolve(import.meta.dirname, "../.."),
+    absWorkingDir: projectPath,
     entryPoints: ["src/tools/cli/main.ts"],
     bundle: true,
     platform: "node",

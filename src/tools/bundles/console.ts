@@ -3,12 +3,12 @@
 import { readFileSync } from "node:fs";
 import { basename, resolve } from "node:path";
 import { build, type Plugin } from "esbuild";
-import { consolePolicy, labPath, labPolicy } from "../../src/deployment/admin-routes/console.ts";
-import { projectPath } from "./deployment.ts";
+import { consolePolicy, labPath, labPolicy } from "../../deployment/admin-routes/console.ts";
+import { projectPath } from "./project-path.ts";
 import { bundleLab } from "./lab.ts";
 import { noticesOf } from "./notices.ts";
 import { pageBuild } from "./page-build.ts";
-import type { LocalWorker } from "../../src/tools/local/local-worker.ts";
+import type { LocalWorker } from "../local/local-worker.ts";
 
 /** The name of the console's Worker. */
 export const consoleName = "console";

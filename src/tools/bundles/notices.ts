@@ -3,8 +3,7 @@
 import { readdirSync, readFileSync } from "node:fs";
 import { resolve } from "node:path";
 import type { Metafile } from "esbuild";
-
-const projectPath = resolve(import.meta.dirname, "../..");
+import { projectPath } from "./project-path.ts";
 
 /**
  * Returns the notices as a comment, which can stand at the end of the bundle. It is empty if the bundle has only this
