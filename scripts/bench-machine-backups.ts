@@ -4,7 +4,7 @@ import assert from "node:assert/strict";
 import { writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { startCluster, type TestCluster } from "../src/tools/local/testing.ts";
-import { cleanUpAtExit, newFolder } from "./bench/scratch.ts";
+import { cleanUpAtExit, newFolder } from "../test/harness/scratch.ts";
 
 cleanUpAtExit();
 const folder = newFolder();

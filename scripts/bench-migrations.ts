@@ -6,10 +6,10 @@ import { setTimeout } from "node:timers/promises";
 import { bundleWorker } from "../src/tools/local/bundle.ts";
 import { calmTiming } from "../src/tools/local/calm-timing.ts";
 import { startWorkers } from "../src/tools/local/local-worker.ts";
-import { migrationHistory } from "./bench/migration-history.ts";
+import { migrationHistory } from "../test/harness/migration-history.ts";
 import { serverSeconds } from "./bench/processor-time.ts";
-import { cleanUpAtExit, newFolder } from "./bench/scratch.ts";
-import { readDeployment } from "./lib/deployment.ts";
+import { cleanUpAtExit, newFolder } from "../test/harness/scratch.ts";
+import { readDeployment } from "../test/harness/deployment.ts";
 
 const objectCount = 3;
 

@@ -15,7 +15,7 @@ import { encodeBase64 } from "../src/support/bytes/base64.ts";
 import { encodeText } from "../src/support/bytes/records.ts";
 import { connect } from "../src/client/index.ts";
 import { serverSeconds } from "./bench/processor-time.ts";
-import { startLocalCluster } from "./lib/local-cluster.ts";
+import { startLocalCluster } from "../test/harness/local-cluster.ts";
 
 const printPeak = 'data:text/javascript,process.on("exit", () => console.log(process.resourceUsage().maxRSS))';
 

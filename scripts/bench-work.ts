@@ -9,7 +9,7 @@ import { join } from "node:path";
 import { setTimeout } from "node:timers/promises";
 import { connect, RaftAdmin } from "../src/client/index.ts";
 import { startCluster } from "../src/tools/local/testing.ts";
-import { cleanUpAtExit, newFolder } from "./bench/scratch.ts";
+import { cleanUpAtExit, newFolder } from "../test/harness/scratch.ts";
 
 cleanUpAtExit();
 const seen = { requests: 0 };

@@ -4,7 +4,7 @@ import { measureCalls } from "./bench/calls.ts";
 import { type Mode, type Options, parseOptions, usage } from "./bench/options.ts";
 import { measureProcesses } from "./bench/processes.ts";
 import { measureSafeguards } from "./bench/safeguards.ts";
-import { cleanUpAtExit } from "./bench/scratch.ts";
+import { cleanUpAtExit } from "../test/harness/scratch.ts";
 import { measureStart } from "./bench/start.ts";
 import { measureThroughput } from "./bench/throughput.ts";
 import { measureWorld } from "./bench/world.ts";

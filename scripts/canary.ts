@@ -6,7 +6,7 @@ import { tmpdir } from "node:os";
 import { join, resolve } from "node:path";
 import { parseArgs } from "node:util";
 import { spawnSync } from "cross-spawn";
-import { projectPath } from "./lib/deployment.ts";
+import { projectPath } from "../test/harness/deployment.ts";
 import { runNode } from "./lib/run-command.ts";
 import { addTallies, formatTally, parseTally, type Tally } from "./lib/tally.ts";
 

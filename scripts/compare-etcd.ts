@@ -3,7 +3,7 @@
 import { parseArgs } from "node:util";
 import { provideWorkerdModules } from "../test/simulation/fuzz/workerd-modules.ts";
 import { hint, isInstalled, startEtcd } from "../test/store/etcd/compare/etcd-server.ts";
-import { useNextFormats } from "./lib/next-formats.ts";
+import { useNextFormats } from "../test/harness/next-formats.ts";
 import { formatTally, skippedExitCode } from "./lib/tally.ts";
 
 provideWorkerdModules();

@@ -2,7 +2,7 @@
 
 import { readFileSync, writeFileSync } from "node:fs";
 import { warnOfSettings } from "../src/tools/local/start-messages.ts";
-import { addFirstVariables, deploymentPath, readDeployment } from "./lib/deployment.ts";
+import { addFirstVariables, deploymentPath, readDeployment } from "../test/harness/deployment.ts";
 
 // Wrangler deploys a mistyped region without a word, and nodes never move.
 const warnings = warnOfSettings(readDeployment().listedVariables);

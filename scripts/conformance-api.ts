@@ -13,9 +13,9 @@ import { record, type Recorded, replay } from "../test/runtime/conformance/api-r
 import { apiRequests } from "../test/runtime/conformance/api-requests.ts";
 import type { Variables } from "../test/runtime/conformance/expectation.ts";
 import { hint, isInstalled, startEtcd } from "../test/store/etcd/compare/etcd-server.ts";
-import { projectPath } from "./lib/deployment.ts";
-import { startLocalCluster } from "./lib/local-cluster.ts";
-import { useNextFormats } from "./lib/next-formats.ts";
+import { projectPath } from "../test/harness/deployment.ts";
+import { startLocalCluster } from "../test/harness/local-cluster.ts";
+import { useNextFormats } from "../test/harness/next-formats.ts";
 import { formatTally } from "./lib/tally.ts";
 
 /** The first line has etcd's version, and each further line one response. */

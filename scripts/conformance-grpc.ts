@@ -9,8 +9,8 @@ import { endPrograms } from "./grpc-conformance/program.ts";
 import { speedSuite } from "./grpc-conformance/speed.ts";
 import { Stage } from "./grpc-conformance/stage.ts";
 import type { Check, Suite } from "./grpc-conformance/suite.ts";
-import { projectPath } from "./lib/deployment.ts";
-import { useNextFormats } from "./lib/next-formats.ts";
+import { projectPath } from "../test/harness/deployment.ts";
+import { useNextFormats } from "../test/harness/next-formats.ts";
 import { formatTally, skippedExitCode } from "./lib/tally.ts";
 
 const usage = `npm run conformance:grpc -- [etcd3] [etcdctl] [outage] [kube-apiserver] [kube-controller-manager] [options]

@@ -7,8 +7,8 @@ import { parseArgs } from "node:util";
 import { messageOf } from "../src/tools/local/start-messages.ts";
 import { frameworks } from "./frameworks/projects.ts";
 import { steps } from "./frameworks/steps.ts";
-import { projectPath } from "./lib/deployment.ts";
-import { Project } from "./package/project.ts";
+import { projectPath } from "../test/harness/deployment.ts";
+import { Project } from "../test/harness/npm-project.ts";
 
 const usage = `npm run frameworks -- [options] [${Object.keys(frameworks).join(" ")}]
 

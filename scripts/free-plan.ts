@@ -9,7 +9,7 @@ import { wranglerToml } from "../src/tools/cli/init/wrangler-toml.ts";
 import type { Cost } from "../src/client/administration/admin-types.ts";
 import { startCluster, type TestCluster } from "../src/tools/local/testing.ts";
 import { serverSeconds } from "./bench/processor-time.ts";
-import { projectPath } from "./lib/deployment.ts";
+import { projectPath } from "../test/harness/deployment.ts";
 
 /** Both for requests to objects and for written rows. */
 const dailyQuota = 100_000;

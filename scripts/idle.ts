@@ -7,7 +7,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { parseArgs } from "node:util";
 import { internalOrigin } from "../src/node/protocol/calls.ts";
 import { type Activity, activityPath, sumOf } from "./idle/activity.ts";
-import { type LocalCluster, startLocalCluster } from "./lib/local-cluster.ts";
+import { type LocalCluster, startLocalCluster } from "../test/harness/local-cluster.ts";
 
 const usage = `Counts requests, calls and alarms of a quiescent group, and of the same group awake.
 

@@ -8,8 +8,8 @@ import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { parseArgs } from "node:util";
 import { heapMeter } from "./lib/heap.ts";
-import { startLocalCluster } from "./lib/local-cluster.ts";
-import { backUpAndRestore, backupWorker } from "./bench/object-backup.ts";
+import { startLocalCluster } from "../test/harness/local-cluster.ts";
+import { backUpAndRestore, backupWorker } from "../test/harness/object-backup.ts";
 
 const usage = `npm run memory -- groups|watches|reads|backup|machine|mixed [--count N] [--keys N] [--value-bytes N]
   groups   each group imports --keys keys (1000) with values of --value-bytes (300), and its nodes stay in memory

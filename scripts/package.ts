@@ -11,11 +11,11 @@ import { tmpdir } from "node:os";
 import { join, resolve } from "node:path";
 import { parseArgs } from "node:util";
 import { type Block, exampleHost, patternOf, readBlocks, readExamples, runExample } from "../test/harness/examples.ts";
-import { projectPath } from "./lib/deployment.ts";
+import { projectPath } from "../test/harness/deployment.ts";
 import { formatTally } from "./lib/tally.ts";
 import { tryCf } from "./package/cf.ts";
 import { tryOldest } from "./package/oldest.ts";
-import { Project } from "./package/project.ts";
+import { Project } from "../test/harness/npm-project.ts";
 import { tryTemplates } from "./package/templates.ts";
 import { tryVite } from "./package/vite.ts";
 

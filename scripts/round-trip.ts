@@ -15,7 +15,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { parseArgs } from "node:util";
 import { createGunzip } from "node:zlib";
 import { PeakMemory, workerdIds } from "./bench/memory.ts";
-import { startLocalCluster } from "./lib/local-cluster.ts";
+import { startLocalCluster } from "../test/harness/local-cluster.ts";
 
 const { values } = parseArgs({
   options: {

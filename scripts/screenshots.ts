@@ -6,16 +6,16 @@ import { join, resolve } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import type { Page } from "playwright-core";
 import { labPath } from "../src/deployment/admin-routes/console.ts";
-import { launchBrowser } from "./lib/browser.ts";
-import { projectPath } from "./lib/deployment.ts";
-import { startLocalCluster } from "./lib/local-cluster.ts";
+import { launchBrowser } from "../test/harness/browser.ts";
+import { projectPath } from "../test/harness/deployment.ts";
+import { startLocalCluster } from "../test/harness/local-cluster.ts";
 
 const pictures = resolve(projectPath, "docs/images");
 const folder = mkdtempSync(join(tmpdir(), "durable-raft-screenshots-"));
 
 const browser = await launchBrowser();
 const cluster = await startLocalCluster({
-  entry: "scripts/live/worker.ts",
+  entry: "test/runtime/workers/live-worker.ts",
   objects: { DURABLE_RAFT_PLAIN_OBJECT: "PlainObject" },
   withConsole: true,
   statePath: join(folder, "state"),
@@ -73,7 +73,7 @@ async function take(
 
 async function takeGroups(): Promise<void> {
   const other = await startLocalCluster({
-    entry: "scripts/live/groups.ts",
+    entry: "test/runtime/workers/live-groups.ts",
     objects: { DURABLE_RAFT_PLAIN_OBJECT: "PlainObject", USER: "User", COUNTER: "Counter" },
     withConsole: true,
     statePath: join(folder, "groups"),

@@ -2,7 +2,7 @@
 
 import { parseArgs } from "node:util";
 import { provideWorkerdModules } from "../test/simulation/fuzz/workerd-modules.ts";
-import { useNextFormats } from "./lib/next-formats.ts";
+import { useNextFormats } from "../test/harness/next-formats.ts";
 
 const usage = `npm run simulate:system -- [--seed N] [--seeds N] [--minutes N] [--plot "STEP …"] [--trace]
   --seed     the first seed; default 1

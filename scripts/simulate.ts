@@ -9,7 +9,7 @@ import { runSeed, type RunOptions } from "../test/simulation/core/run-seed.ts";
 import { searching } from "../test/simulation/core/search/searched-world.ts";
 import { simplificationNames, simplifying } from "../test/simulation/core/simplify.ts";
 import { formatLine, Trace } from "../test/simulation/core/trace.ts";
-import { useNextFormats } from "./lib/next-formats.ts";
+import { useNextFormats } from "../test/harness/next-formats.ts";
 
 const usage = `npm run simulate -- [--seeds N] [--minutes M] [--seed N] [--search] [--trace] [--next] [--without NAME,…] [--mutant TEXT]
   --seeds    stop after this many seeds

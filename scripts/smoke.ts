@@ -5,7 +5,7 @@
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { type LocalCluster, startLocalCluster } from "./lib/local-cluster.ts";
+import { type LocalCluster, startLocalCluster } from "../test/harness/local-cluster.ts";
 import { formatTally } from "./lib/tally.ts";
 import {
   type Check,

@@ -3,7 +3,7 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { parseArgs } from "node:util";
 import { workerdBytes } from "./bench/memory.ts";
-import { startSmallCluster } from "./soak/small-disks.ts";
+import { startSmallCluster } from "../test/harness/small-disks.ts";
 
 const { values } = parseArgs({
   options: {

@@ -6,7 +6,7 @@ import { type Project, readSecret } from "../src/tools/local/project.ts";
 import { serve } from "../src/tools/local/serve.ts";
 import { messageOf, print } from "../src/tools/local/start-messages.ts";
 import { parseStartFlags, readStartOptions, startUsage, UsageError } from "../src/tools/local/start-options.ts";
-import { deploymentPath, projectPath, readDeployment } from "./lib/deployment.ts";
+import { deploymentPath, projectPath, readDeployment } from "../test/harness/deployment.ts";
 
 try {
   const flags = parseStartFlags(process.argv.slice(2));
@@ -27,7 +27,7 @@ try {
 
 /** The console's bundler takes time to load, and a wrong option does not need it. */
 async function readProject(): Promise<Project> {
-  const { readOwnProject } = await import("./lib/local-cluster.ts");
+  const { readOwnProject } = await import("../test/harness/local-cluster.ts");
   return await readOwnProject({ withConsole: true });
 }
 

@@ -7,7 +7,7 @@
 
 import { availableParallelism, tmpdir } from "node:os";
 import { resolve } from "node:path";
-import { projectPath } from "./lib/deployment.ts";
+import { projectPath } from "../test/harness/deployment.ts";
 import { createMemoryFolder } from "./lib/memory-folder.ts";
 import { runNode } from "./lib/run-command.ts";
 import { runVitest } from "./lib/run-vitest.ts";

@@ -6,8 +6,8 @@ import { basename, join } from "node:path";
 import { parseArgs } from "node:util";
 import { chooseSource, packageManagerOf, readManifest } from "../src/tools/cli/init/origin.ts";
 import { writeAll } from "../src/tools/cli/init/plan.ts";
-import { projectPath } from "./lib/deployment.ts";
-import { CommandError, Project } from "./package/project.ts";
+import { projectPath } from "../test/harness/deployment.ts";
+import { CommandError, Project } from "../test/harness/npm-project.ts";
 
 type Verdict = "accepted" | "refused" | "fails without the store" | "BROKEN";
 

@@ -7,7 +7,7 @@ import type { Conditions, Figure } from "../../test/simulation/world/benchmark/s
 import { compare, type Line } from "./figure-values.ts";
 import type { Answer, Question } from "./release-process.ts";
 import { writeReleaseTree } from "./release-tree.ts";
-import { newFolder } from "./scratch.ts";
+import { newFolder } from "../../test/harness/scratch.ts";
 
 /** A last column of the table. Its texts end in a bar, or are empty if the table lacks it. */
 export interface ExtraColumn {

@@ -3,10 +3,10 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { stopBundler } from "../../src/tools/local/bundle.ts";
 import { prices } from "../../src/support/platform/prices.ts";
-import { projectPath } from "../lib/deployment.ts";
-import { type Load, loads } from "./calls/loads.ts";
-import type { Counts } from "./calls/meter.ts";
-import { type Kind, type MeteredWorker, type Source, startMetered } from "./calls/metered-worker.ts";
+import { projectPath } from "../../test/harness/deployment.ts";
+import { type Load, loads } from "./call-loads.ts";
+import type { Counts } from "../../test/runtime/meter/meter.ts";
+import { type Kind, type MeteredWorker, type Source, startMetered } from "../../test/runtime/meter/metered-worker.ts";
 import { checkOut } from "./checkout.ts";
 import type { Options } from "./options.ts";
 import { quantile } from "./statistics.ts";

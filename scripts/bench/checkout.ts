@@ -3,8 +3,8 @@
 import { execFileSync } from "node:child_process";
 import { existsSync, symlinkSync } from "node:fs";
 import { join, resolve } from "node:path";
-import { projectPath } from "../lib/deployment.ts";
-import { newFolder } from "./scratch.ts";
+import { projectPath } from "../../test/harness/deployment.ts";
+import { newFolder } from "../../test/harness/scratch.ts";
 
 /** Returns a folder with the commit's files and today's packages. The path of another clone stands for itself. */
 export function checkOut(commitOrClone: string): string {

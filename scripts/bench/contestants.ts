@@ -1,9 +1,9 @@
 /** Starts the group and what it is compared with: one plain Durable Object, and a Worker without any. */
 
-import { readDeployment } from "../lib/deployment.ts";
-import { type LocalCluster, type LocalClusterOptions, startLocalCluster } from "../lib/local-cluster.ts";
+import { readDeployment } from "../../test/harness/deployment.ts";
+import { type LocalCluster, type LocalClusterOptions, startLocalCluster } from "../../test/harness/local-cluster.ts";
 import { type Dialect, rest } from "./requests.ts";
-import { deleteFolder, newFolder } from "./scratch.ts";
+import { deleteFolder, newFolder } from "../../test/harness/scratch.ts";
 
 export interface Contestant {
   readonly name: string;

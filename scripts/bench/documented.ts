@@ -1,7 +1,7 @@
 /** The table of throughput in docs/internals/benchmarks.md. */
 
 import { resolve } from "node:path";
-import { projectPath } from "../lib/deployment.ts";
+import { projectPath } from "../../test/harness/deployment.ts";
 import type { Run } from "./result.ts";
 import { formatTable, tablesOf } from "./tables.ts";
 

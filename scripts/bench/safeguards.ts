@@ -2,9 +2,9 @@
 
 import { bundleWorker } from "../../src/tools/local/bundle.ts";
 import { startWorkers } from "../../src/tools/local/local-worker.ts";
-import { readDeployment } from "../lib/deployment.ts";
+import { readDeployment } from "../../test/harness/deployment.ts";
 import { serverSeconds } from "./processor-time.ts";
-import { deleteFolder, newFolder } from "./scratch.ts";
+import { deleteFolder, newFolder } from "../../test/harness/scratch.ts";
 import { formatTable } from "./tables.ts";
 
 export const counterEntry = "scripts/bench/counter-worker.ts";

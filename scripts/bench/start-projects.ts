@@ -4,9 +4,9 @@ import { execFile } from "node:child_process";
 import { cpSync, mkdirSync, readFileSync, symlinkSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { promisify } from "node:util";
-import { projectPath } from "../lib/deployment.ts";
-import type { BundledWorker } from "./bare-workerd.ts";
-import { deleteFolder, newFolder } from "./scratch.ts";
+import { projectPath } from "../../test/harness/deployment.ts";
+import type { BundledWorker } from "../../test/harness/bare-workerd.ts";
+import { deleteFolder, newFolder } from "../../test/harness/scratch.ts";
 
 export interface Project {
   readonly name: string;

@@ -7,7 +7,7 @@ import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { connect } from "../../src/client/index.ts";
 import { readBlocks } from "../../test/harness/examples.ts";
-import type { Project } from "../package/project.ts";
+import type { Project } from "../../test/harness/npm-project.ts";
 import { filesOf, type Framework, outputFolders } from "./projects.ts";
 
 interface Trial {

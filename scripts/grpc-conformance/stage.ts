@@ -7,7 +7,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { createKeyPair, type KeyPair } from "../../test/tools/cli/grpc/certificates.ts";
 import { readClusterStatus } from "../../src/tools/local/cluster-status.ts";
-import { type LocalCluster, startLocalCluster } from "../lib/local-cluster.ts";
+import { type LocalCluster, startLocalCluster } from "../../test/harness/local-cluster.ts";
 import { Program } from "./program.ts";
 import { eventually } from "./suite.ts";
 
@@ -40,7 +40,7 @@ export class Stage {
     const folder = mkdtempSync(join(tmpdir(), "durable-raft-grpc-"));
     const token = randomUUID();
     const cluster = await startLocalCluster({
-      entry: isNetwork ? "scripts/live/network-worker.ts" : "scripts/live/worker.ts",
+      entry: isNetwork ? "scripts/grpc-conformance/network-worker.ts" : "test/runtime/workers/live-worker.ts",
       objects: { DURABLE_RAFT_PLAIN_OBJECT: "PlainObject" },
       variables: { API_TOKEN: token, ...(isNetwork && { RAFT_PROFILE: "world" }) },
       statePath: join(folder, "state"),

@@ -3,8 +3,8 @@
 import { spawn } from "node:child_process";
 import { getPriority, setPriority } from "node:os";
 import { createInterface } from "node:readline";
-import { projectPath } from "./deployment.ts";
-import { quietEnvironment } from "./quiet.ts";
+import { projectPath } from "../../test/harness/deployment.ts";
+import { quietEnvironment } from "../../test/harness/quiet.ts";
 
 export interface CommandResult {
   /** 1 if a signal ended the command. */

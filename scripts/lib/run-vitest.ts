@@ -3,7 +3,7 @@
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join, resolve } from "node:path";
-import { projectPath } from "./deployment.ts";
+import { projectPath } from "../../test/harness/deployment.ts";
 import { runNode, type RunOptions } from "./run-command.ts";
 import { countTests, type Outcome } from "./vitest-report.ts";
 

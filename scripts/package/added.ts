@@ -1,8 +1,8 @@
 /** The steps that all projects share which get the store by `raftctl add`. */
 
 import { readBlocks } from "../../test/harness/examples.ts";
-import { projectPath } from "../lib/deployment.ts";
-import type { Project } from "./project.ts";
+import { projectPath } from "../../test/harness/deployment.ts";
+import type { Project } from "../../test/harness/npm-project.ts";
 import { type Check, expectText } from "./templates.ts";
 
 const example = readBlocks("docs/start/existing-project.md").find(({ language }) => language === "typescript");

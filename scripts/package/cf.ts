@@ -2,7 +2,7 @@
 
 import { readBlocks } from "../../test/harness/examples.ts";
 import { addStore, checkVisit, manifestWith } from "./added.ts";
-import type { Project } from "./project.ts";
+import type { Project } from "../../test/harness/npm-project.ts";
 import type { Check } from "./templates.ts";
 
 const tools = { "@cloudflare/vite-plugin": "2.0.0-beta.v.12", cf: "1.0.0-beta.28", typescript: "7.0.2", vite: "8.4.6" };

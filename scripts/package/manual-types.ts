@@ -4,8 +4,8 @@ import { cpSync } from "node:fs";
 import { join } from "node:path";
 import { clientPrograms, pages, readBlocks } from "../../test/harness/examples.ts";
 import { recipeModules } from "../../test/harness/recipes.ts";
-import { projectPath } from "../lib/deployment.ts";
-import type { Project } from "./project.ts";
+import { projectPath } from "../../test/harness/deployment.ts";
+import type { Project } from "../../test/harness/npm-project.ts";
 
 const modules = { bundler: "esnext", node: "esnext", nodenext: "nodenext" };
 const strict = { target: "es2022", strict: true, noEmit: true, allowImportingTsExtensions: true, types: [] };

@@ -3,7 +3,7 @@
 import { existsSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
-import type { Project } from "./project.ts";
+import type { Project } from "../../test/harness/npm-project.ts";
 
 /** Runs and counts one check. Returns whether the body did not throw. */
 export type Check = (name: string, body: () => Promise<unknown>) => Promise<boolean>;

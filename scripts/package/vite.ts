@@ -3,7 +3,7 @@
 import manifest from "../../package.json" with { type: "json" };
 import { addStore, checkVisit, manifestWith, visitsWorker } from "./added.ts";
 import { compileManual } from "./manual-types.ts";
-import type { Project } from "./project.ts";
+import type { Project } from "../../test/harness/npm-project.ts";
 import type { Check } from "./templates.ts";
 
 const { "@cloudflare/vitest-plugin": vitestPlugin, typescript, vitest, wrangler, zod } = manifest.devDependencies;

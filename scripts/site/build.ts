@@ -5,7 +5,7 @@ import { mkdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { dirname, join, posix, relative } from "node:path";
 import { parseArgs } from "node:util";
 import { stopBundler } from "../../src/tools/local/bundle.ts";
-import { projectPath } from "../lib/deployment.ts";
+import { projectPath } from "../../test/harness/deployment.ts";
 import { bundleLab } from "../../src/tools/bundles/lab.ts";
 import { findBrokenLinks } from "./broken-links.ts";
 import { definedNames } from "./defined-names.ts";

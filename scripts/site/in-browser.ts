@@ -3,7 +3,7 @@
 import { globSync, statSync } from "node:fs";
 import { join } from "node:path";
 import type { Page } from "playwright-core";
-import { launchBrowser } from "../lib/browser.ts";
+import { launchBrowser } from "../../test/harness/browser.ts";
 
 const origin = "http://site.invalid";
 const desktop = { width: 1360, height: 900 };

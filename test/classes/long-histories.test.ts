@@ -1,7 +1,7 @@
 /** Tests that a new object gets from a long history of migrations what plain SQLite gets, at a cost that the history does not raise. */
 
 import { expect, test, vi } from "vitest";
-import { migrationHistory } from "../../scripts/bench/migration-history.ts";
+import { migrationHistory } from "../harness/migration-history.ts";
 import { decodeRecord } from "../../src/classes/machine/log-record.ts";
 import { readStatements } from "../../src/support/sql/statement.ts";
 import type { Sql } from "../../src/support/sql/sql.ts";

@@ -1,7 +1,7 @@
 /** Starts the cluster that a reader of the manual has: one with the variables that `raftctl init` writes. */
 
 import { parse } from "smol-toml";
-import type { LocalClusterOptions } from "../../scripts/lib/local-cluster.ts";
+import type { LocalClusterOptions } from "./local-cluster.ts";
 import { presets } from "../../src/tools/config/defaults.ts";
 import { wranglerToml } from "../../src/tools/cli/init/wrangler-toml.ts";
 import { type LocalCluster, startTestCluster } from "./test-cluster.ts";

@@ -3,7 +3,7 @@
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { type LocalCluster, type LocalClusterOptions, startLocalCluster } from "../../scripts/lib/local-cluster.ts";
+import { type LocalCluster, type LocalClusterOptions, startLocalCluster } from "./local-cluster.ts";
 
 export type { LocalCluster };
 

@@ -3,7 +3,7 @@
 import { execFileSync } from "node:child_process";
 import { basename, join } from "node:path";
 import type { Contestant } from "../contestants.ts";
-import { deleteFolder, newFolder } from "../scratch.ts";
+import { deleteFolder, newFolder } from "../../../test/harness/scratch.ts";
 import { leaderOf, memberIds } from "./etcd-members.ts";
 import { freeUrls, ServerProcess } from "./server-process.ts";
 

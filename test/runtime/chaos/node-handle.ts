@@ -3,8 +3,8 @@
 import { type ChildProcess, spawn } from "node:child_process";
 import { resolve } from "node:path";
 import { createInterface } from "node:readline";
-import { projectPath } from "../../../scripts/lib/deployment.ts";
-import { quietEnvironment } from "../../../scripts/lib/quiet.ts";
+import { projectPath } from "../../harness/deployment.ts";
+import { quietEnvironment } from "../../harness/quiet.ts";
 import type { ReadyLine } from "./node-process.ts";
 import type { NodeSettings } from "./node-server.ts";
 import { killGroup, type Reaper } from "./reaper.ts";

@@ -1,7 +1,7 @@
 /** Serves one node with its own workerd and disk. */
 
 import { readFileSync } from "node:fs";
-import type { Deployment } from "../../../scripts/lib/deployment.ts";
+import type { Deployment } from "../../harness/deployment.ts";
 import { startWorkers } from "../../../src/tools/local/local-worker.ts";
 
 export interface NodeSettings {

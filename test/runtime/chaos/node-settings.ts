@@ -4,7 +4,7 @@ import { mkdirSync } from "node:fs";
 import { join } from "node:path";
 import { presets, variablesFor } from "../../../src/tools/config/defaults.ts";
 import { profiles } from "../../../src/support/settings/timing.ts";
-import { generateMembers, readDeployment } from "../../../scripts/lib/deployment.ts";
+import { generateMembers, readDeployment } from "../../harness/deployment.ts";
 import type { NodeSettings } from "./node-server.ts";
 import type { Route } from "./routed-namespace.ts";
 

@@ -2,7 +2,7 @@
 
 import { setTimeout as sleep } from "node:timers/promises";
 import { readClusterStatus } from "../../../src/tools/local/cluster-status.ts";
-import type { LocalCluster } from "../../../scripts/lib/local-cluster.ts";
+import type { LocalCluster } from "../../harness/local-cluster.ts";
 import { type Acknowledgement, get, withClients } from "./clients.ts";
 import type { Pair } from "./data-set.ts";
 import type { Leaderships } from "./leaderships.ts";

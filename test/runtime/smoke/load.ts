@@ -1,6 +1,6 @@
 /** Writes the whole data set with concurrent clients, and crashes the leader several times meanwhile. */
 
-import type { LocalCluster } from "../../../scripts/lib/local-cluster.ts";
+import type { LocalCluster } from "../../harness/local-cluster.ts";
 import { readClusterStatus } from "../../../src/tools/local/cluster-status.ts";
 import { type Acknowledgement, put, withClients } from "./clients.ts";
 import type { Pair } from "./data-set.ts";

@@ -3,7 +3,7 @@
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { startLocalCluster } from "../../../scripts/lib/local-cluster.ts";
+import { startLocalCluster } from "../../harness/local-cluster.ts";
 import type { InflatedInput } from "./inflated-input.ts";
 
 export interface CappedCluster {

@@ -6,7 +6,7 @@ import { join } from "node:path";
 import { parse } from "smol-toml";
 import { afterAll, expect, test, vi } from "vitest";
 import { jurisdictions } from "../../../src/tools/config/defaults.ts";
-import { readDeployment } from "../../../scripts/lib/deployment.ts";
+import { readDeployment } from "../../harness/deployment.ts";
 import { readBackupPlan } from "../../../src/group/backups/backup-plan.ts";
 import type { InitFlags } from "../../../src/tools/cli/init/choices.ts";
 import { createProject } from "../../../src/tools/cli/init/create.ts";

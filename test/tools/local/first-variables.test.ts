@@ -3,7 +3,7 @@
 import { readFileSync } from "node:fs";
 import { parse } from "smol-toml";
 import { expect, test } from "vitest";
-import { addFirstVariables, deploymentPath, readDeployment } from "../../../scripts/lib/deployment.ts";
+import { addFirstVariables, deploymentPath, readDeployment } from "../../harness/deployment.ts";
 import { jurisdictions, presets, variablesFor } from "../../../src/tools/config/defaults.ts";
 import { calmTiming, withCalmTiming } from "../../../src/tools/local/calm-timing.ts";
 import { readTiming } from "../../../src/support/settings/timing.ts";

@@ -6,7 +6,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { type Browser, chromium, type Page } from "playwright-core";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
-import { browserHint, findBrowser } from "../../../../scripts/lib/browser.ts";
+import { browserHint, findBrowser } from "../../../harness/browser.ts";
 import { connect } from "../../../../src/client/index.ts";
 import { type LocalCluster, startTestCluster } from "../../../harness/test-cluster.ts";
 import { patience } from "../patience.ts";
@@ -24,7 +24,7 @@ const complaints: string[] = [];
 beforeAll(async () => {
   if (browserPath === undefined) return;
   cluster = await startTestCluster({
-    entry: "scripts/live/worker.ts",
+    entry: "test/runtime/workers/live-worker.ts",
     objects: { DURABLE_RAFT_PLAIN_OBJECT: "PlainObject" },
     withConsole: true,
   });

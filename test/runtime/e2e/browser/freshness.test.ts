@@ -8,7 +8,7 @@ import { patience } from "../patience.ts";
 import { consolePages, isBrowserMissing } from "./pages.ts";
 
 const pages = consolePages({
-  entry: "scripts/live/worker.ts",
+  entry: "test/runtime/workers/live-worker.ts",
   objects: { DURABLE_RAFT_PLAIN_OBJECT: "PlainObject" },
   // A group that becomes idle by itself would make the tests depend on the speed of the machine.
   variables: { RAFT_TIMINGS: { laptop: { ...calmTiming, idleAfterMs: 600_000 } } },

@@ -9,7 +9,7 @@ import { patience } from "../patience.ts";
 import { type ConsolePages, consolePages, isBrowserMissing } from "./pages.ts";
 
 const worker = {
-  entry: "scripts/live/groups.ts",
+  entry: "test/runtime/workers/live-groups.ts",
   objects: { DURABLE_RAFT_PLAIN_OBJECT: "PlainObject", USER: "User", CART: "Cart", COUNTER: "Counter" },
   variables: { RAFT_CLASSES: ["USER", "CART", "COUNTER"] },
 };

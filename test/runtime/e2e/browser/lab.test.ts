@@ -8,7 +8,7 @@ import { pathToFileURL } from "node:url";
 import { gzipSync } from "node:zlib";
 import type { Browser, Page } from "playwright-core";
 import { afterAll, afterEach, beforeAll, describe, expect, test } from "vitest";
-import { browserHint, findBrowser, launchBrowser } from "../../../../scripts/lib/browser.ts";
+import { browserHint, findBrowser, launchBrowser } from "../../../harness/browser.ts";
 import { bundleLab, readStoryFiles } from "../../../../src/tools/bundles/lab.ts";
 import { damages, stepOf, stories } from "../../../tools/lab/stories.ts";
 import { patience } from "../patience.ts";

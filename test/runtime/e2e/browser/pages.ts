@@ -2,7 +2,7 @@
 
 import { type Browser, chromium, type Page } from "playwright-core";
 import { afterAll, afterEach, beforeAll, expect } from "vitest";
-import { browserHint, findBrowser } from "../../../../scripts/lib/browser.ts";
+import { browserHint, findBrowser } from "../../../harness/browser.ts";
 import { type LocalCluster, startTestCluster } from "../../../harness/test-cluster.ts";
 
 const browserPath = findBrowser();

@@ -7,7 +7,7 @@ import { join } from "node:path";
 import { DatabaseSync } from "node:sqlite";
 import { chromium } from "playwright-core";
 import { afterAll, beforeAll, expect, test } from "vitest";
-import { findBrowser } from "../../../../scripts/lib/browser.ts";
+import { findBrowser } from "../../../harness/browser.ts";
 import { contentOf, drawDatabase } from "../../../harness/drawn-tables.ts";
 import { Raftctl } from "../../../harness/raftctl.ts";
 import { type LocalCluster, startTestCluster } from "../../../harness/test-cluster.ts";

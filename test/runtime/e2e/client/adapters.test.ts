@@ -6,7 +6,7 @@ import { join } from "node:path";
 import { build } from "esbuild";
 import { afterAll, beforeAll, describe, expect, test, type TestContext } from "vitest";
 import { type LocalCluster, startTestCluster } from "../../../harness/test-cluster.ts";
-import { CommandError, Project } from "../../../../scripts/package/project.ts";
+import { CommandError, Project } from "../../../harness/npm-project.ts";
 import { exampleHost, patternOf, readBlocks } from "../../../harness/examples.ts";
 import { projectPath } from "../../../harness/source-tree.ts";
 

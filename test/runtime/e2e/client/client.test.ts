@@ -2,7 +2,7 @@
 
 import { build } from "esbuild";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
-import { findBrowser, launchBrowser } from "../../../../scripts/lib/browser.ts";
+import { findBrowser, launchBrowser } from "../../../harness/browser.ts";
 import { type LocalCluster, startTestCluster } from "../../../harness/test-cluster.ts";
 import { connect, type RaftClient } from "../../../../src/client/index.ts";
 import { transcript, useClient } from "../../../harness/client-scenario.ts";

@@ -5,7 +5,7 @@ import { readFileSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { parse } from "smol-toml";
 import { expect, onTestFinished, test } from "vitest";
-import { findBrowser, launchBrowser } from "../../../../scripts/lib/browser.ts";
+import { findBrowser, launchBrowser } from "../../../harness/browser.ts";
 import { startCluster } from "../../../../src/tools/local/testing.ts";
 import { projectPath } from "../../../harness/source-tree.ts";
 import { patience } from "../patience.ts";

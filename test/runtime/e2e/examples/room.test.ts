@@ -3,7 +3,7 @@
 import { join } from "node:path";
 import { chromium, type Page } from "playwright-core";
 import { expect, onTestFinished, test } from "vitest";
-import { findBrowser } from "../../../../scripts/lib/browser.ts";
+import { findBrowser } from "../../../harness/browser.ts";
 import { startCluster } from "../../../../src/tools/local/testing.ts";
 import { projectPath } from "../../../harness/source-tree.ts";
 import { patience } from "../patience.ts";

@@ -3,7 +3,7 @@
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { afterAll, afterEach, expect, onTestFinished, test } from "vitest";
-import { findBrowser, launchBrowser } from "../../../../scripts/lib/browser.ts";
+import { findBrowser, launchBrowser } from "../../../harness/browser.ts";
 import { startCluster } from "../../../../src/tools/local/testing.ts";
 import { EventReader } from "../../../harness/event-reader.ts";
 import { projectPath } from "../../../harness/source-tree.ts";

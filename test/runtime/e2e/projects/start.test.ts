@@ -5,7 +5,7 @@ import { cpSync, mkdtempSync, readdirSync, readFileSync, rmSync, symlinkSync, wr
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
-import { findBrowser, launchBrowser } from "../../../../scripts/lib/browser.ts";
+import { findBrowser, launchBrowser } from "../../../harness/browser.ts";
 import { recoveryConfirmation } from "../../../../src/node/protocol/membership.ts";
 import { projectPath } from "../../../harness/source-tree.ts";
 import { StartProcess } from "../start-process.ts";
@@ -74,7 +74,7 @@ describe("--network", () => {
 
 test("requires the API_TOKEN of .dev.vars before that of wrangler.toml, and prints commands that send it", async () => {
   const clone = join(folder, "clone");
-  for (const name of ["scripts", "src", "package.json"]) {
+  for (const name of ["scripts", "src", "test/harness", "package.json"]) {
     cpSync(join(projectPath, name), join(clone, name), { recursive: true });
   }
   symlinkSync(join(projectPath, "node_modules"), join(clone, "node_modules"));

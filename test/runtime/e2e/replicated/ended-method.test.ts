@@ -1,7 +1,7 @@
 /** Tests that a method which the runtime ends, as at its CPU limit, leaves its isolate working. */
 
 import { expect, onTestFinished, test } from "vitest";
-import { readDeployment } from "../../../../scripts/lib/deployment.ts";
+import { readDeployment } from "../../../harness/deployment.ts";
 import { withCalmTiming } from "../../../../src/tools/local/calm-timing.ts";
 import { startWorkers } from "../../../../src/tools/local/local-worker.ts";
 

@@ -1,7 +1,7 @@
 /** Tests that both kinds of class treat bindings, names, the order of calls and deleteAll() as a plain object does. */
 
 import { afterAll, describe, expect, test } from "vitest";
-import { readDeployment } from "../../../../scripts/lib/deployment.ts";
+import { readDeployment } from "../../../harness/deployment.ts";
 import { startWorkers } from "../../../../src/tools/local/local-worker.ts";
 import { Random } from "../../../simulation/core/random.ts";
 import type { Place } from "../../../harness/places.ts";

@@ -1,7 +1,7 @@
 /** Tests the order of a client's messages when the leader refuses one of them. */
 
 import { expect, onTestFinished, test } from "vitest";
-import { readDeployment } from "../../../../scripts/lib/deployment.ts";
+import { readDeployment } from "../../../harness/deployment.ts";
 import { live } from "../../../../src/classes/live/index.ts";
 import { withCalmTiming } from "../../../../src/tools/local/calm-timing.ts";
 import { startWorkers } from "../../../../src/tools/local/local-worker.ts";

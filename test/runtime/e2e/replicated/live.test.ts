@@ -2,7 +2,7 @@
 
 import type { Miniflare } from "miniflare";
 import { afterAll, beforeAll, expect, test } from "vitest";
-import { readDeployment } from "../../../../scripts/lib/deployment.ts";
+import { readDeployment } from "../../../harness/deployment.ts";
 import { withCalmTiming } from "../../../../src/tools/local/calm-timing.ts";
 import { startWorkers } from "../../../../src/tools/local/local-worker.ts";
 import { live, type LiveConnection, LiveError } from "../../../../src/classes/live/index.ts";

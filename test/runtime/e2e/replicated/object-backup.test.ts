@@ -4,8 +4,8 @@ import { mkdtempSync, readFileSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
-import { backUpAndRestore, backupWorker } from "../../../../scripts/bench/object-backup.ts";
-import { startLocalCluster } from "../../../../scripts/lib/local-cluster.ts";
+import { backUpAndRestore, backupWorker } from "../../../harness/object-backup.ts";
+import { startLocalCluster } from "../../../harness/local-cluster.ts";
 import { readBlocks } from "../../../harness/examples.ts";
 
 test("the Worker of this test has the lines of the manual", () => {

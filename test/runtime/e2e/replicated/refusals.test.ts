@@ -1,7 +1,7 @@
 /** Tests that a call which has met a refusal fails and writes nothing, and that correct code is not refused. */
 
 import { afterAll, expect, test } from "vitest";
-import { readDeployment } from "../../../../scripts/lib/deployment.ts";
+import { readDeployment } from "../../../harness/deployment.ts";
 import { withCalmTiming } from "../../../../src/tools/local/calm-timing.ts";
 import { startWorkers } from "../../../../src/tools/local/local-worker.ts";
 import { Random } from "../../../simulation/core/random.ts";

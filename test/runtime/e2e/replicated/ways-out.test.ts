@@ -6,7 +6,7 @@ import type { AddressInfo } from "node:net";
 import { setTimeout as sleep } from "node:timers/promises";
 import type { Plugin } from "esbuild";
 import { afterAll, beforeAll, expect, test, vi } from "vitest";
-import { readDeployment } from "../../../../scripts/lib/deployment.ts";
+import { readDeployment } from "../../../harness/deployment.ts";
 import { bundle, bundleWorker } from "../../../../src/tools/local/bundle.ts";
 import { startWorkers } from "../../../../src/tools/local/local-worker.ts";
 import { places } from "../../../harness/places.ts";

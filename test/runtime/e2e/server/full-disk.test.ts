@@ -1,7 +1,7 @@
 /** A cluster whose databases are full long before their configured limit, as on a smaller plan. */
 
 import { afterAll, beforeAll, expect, test } from "vitest";
-import { type SmallCluster, startSmallCluster } from "../../../../scripts/soak/small-disks.ts";
+import { type SmallCluster, startSmallCluster } from "../../../harness/small-disks.ts";
 import { patience } from "../patience.ts";
 
 let cluster: SmallCluster;

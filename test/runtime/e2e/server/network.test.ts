@@ -4,11 +4,7 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { describe, test, type TestContext } from "vitest";
-import {
-  type LocalCluster,
-  type LocalClusterOptions,
-  startLocalCluster,
-} from "../../../../scripts/lib/local-cluster.ts";
+import { type LocalCluster, type LocalClusterOptions, startLocalCluster } from "../../../harness/local-cluster.ts";
 import type { Counts } from "../../../../src/tools/emulator/network/world.ts";
 import {
   checkAcknowledged,

@@ -5,7 +5,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, beforeAll, expect, test, vi } from "vitest";
 import { profiles } from "../../../../src/support/settings/timing.ts";
-import { type LocalCluster, startLocalCluster } from "../../../../scripts/lib/local-cluster.ts";
+import { type LocalCluster, startLocalCluster } from "../../../harness/local-cluster.ts";
 import { Leaderships } from "../../smoke/leaderships.ts";
 import { patience } from "../patience.ts";
 

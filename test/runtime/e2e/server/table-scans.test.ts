@@ -1,9 +1,9 @@
 /** Tests in workerd, whose query plans can differ from those of Node.js, that no statement on a hot path scans a table. */
 
 import { test } from "vitest";
-import { repeat } from "../../../../scripts/bench/calls/loads.ts";
-import type { Statement } from "../../../../scripts/bench/calls/meter.ts";
-import { startMetered } from "../../../../scripts/bench/calls/metered-worker.ts";
+import { repeat } from "../../../harness/repeat.ts";
+import type { Statement } from "../../meter/meter.ts";
+import { startMetered } from "../../meter/metered-worker.ts";
 import { projectPath } from "../../../harness/source-tree.ts";
 
 const soonCompacted = { RAFT_HISTORY: { keepRevisions: 40 }, RAFT_LOG: { keepEntries: 40 } };

@@ -4,7 +4,7 @@ import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, expect, onTestFinished, test } from "vitest";
-import { readDeployment } from "../../../../scripts/lib/deployment.ts";
+import { readDeployment } from "../../../harness/deployment.ts";
 import { startWorkers } from "../../../../src/tools/local/local-worker.ts";
 import { unpack } from "../../../releases/bundle.ts";
 import { previousRelease } from "../../../releases/nodes.ts";

@@ -4,7 +4,7 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join, resolve } from "node:path";
 import { afterEach, beforeEach, expect, test } from "vitest";
-import { readDeployment } from "../../../../scripts/lib/deployment.ts";
+import { readDeployment } from "../../../harness/deployment.ts";
 import { bundle } from "../../../../src/tools/local/bundle.ts";
 import { startWorkers } from "../../../../src/tools/local/local-worker.ts";
 import { calmTiming } from "../../../../src/tools/local/calm-timing.ts";

@@ -1,7 +1,7 @@
 /** Tests that each kind of reference leaves a wrapped object as it leaves a plain one, and reports no write before its commit. */
 
 import { expect, onTestFinished, test } from "vitest";
-import { readDeployment } from "../../../../scripts/lib/deployment.ts";
+import { readDeployment } from "../../../harness/deployment.ts";
 import { startWorkers } from "../../../../src/tools/local/local-worker.ts";
 import { Random } from "../../../simulation/core/random.ts";
 import { isLong } from "../../../harness/extent.ts";

@@ -1,7 +1,7 @@
 /** Tests that `PRAGMA foreign_keys` lasts in a wrapped class where it lasts in a plain object. */
 
 import { afterAll, expect, test } from "vitest";
-import { readDeployment } from "../../../../scripts/lib/deployment.ts";
+import { readDeployment } from "../../../harness/deployment.ts";
 import { startWorkers } from "../../../../src/tools/local/local-worker.ts";
 import { Random } from "../../../simulation/core/random.ts";
 import { seeds } from "../../../harness/extent.ts";

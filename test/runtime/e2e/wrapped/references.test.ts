@@ -1,7 +1,7 @@
 /** Tests functions and `RpcTarget`s in the calls of a wrapped class, against a plain object and through lost leaders. */
 
 import { afterAll, expect, test } from "vitest";
-import { readDeployment } from "../../../../scripts/lib/deployment.ts";
+import { readDeployment } from "../../../harness/deployment.ts";
 import { startWorkers } from "../../../../src/tools/local/local-worker.ts";
 import { steady } from "../../../harness/steady-timing.ts";
 

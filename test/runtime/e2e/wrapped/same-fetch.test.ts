@@ -5,7 +5,7 @@ import { buffer } from "node:stream/consumers";
 import { gunzipSync } from "node:zlib";
 import * as fc from "fast-check";
 import { afterAll, expect, test } from "vitest";
-import { readDeployment } from "../../../../scripts/lib/deployment.ts";
+import { readDeployment } from "../../../harness/deployment.ts";
 import { startWorkers } from "../../../../src/tools/local/local-worker.ts";
 import { extent } from "../../../harness/extent.ts";
 import { steady } from "../../../harness/steady-timing.ts";

@@ -1,7 +1,7 @@
 /** Tests that an FTS5 table with its own rows does in a wrapped class what it does in the plain one, in the real runtime. */
 
 import { afterAll, beforeAll, expect, test } from "vitest";
-import { readDeployment } from "../../../../scripts/lib/deployment.ts";
+import { readDeployment } from "../../../harness/deployment.ts";
 import { startWorkers } from "../../../../src/tools/local/local-worker.ts";
 import { drawSearchWrite, searchMigrations, searchQueries, searchSchema } from "../../../classes/search-sql.ts";
 import { Random } from "../../../simulation/core/random.ts";

@@ -2,7 +2,7 @@
 
 import { newHttpBatchRpcSession } from "capnweb";
 import { afterAll, expect, test } from "vitest";
-import { readDeployment } from "../../../../scripts/lib/deployment.ts";
+import { readDeployment } from "../../../harness/deployment.ts";
 import { startWorkers } from "../../../../src/tools/local/local-worker.ts";
 import { erasingStep } from "../../../harness/erasing-step.ts";
 import { libraryMethods } from "../../../harness/library-methods.ts";

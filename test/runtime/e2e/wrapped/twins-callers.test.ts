@@ -2,7 +2,7 @@
 
 import * as fc from "fast-check";
 import { afterAll, expect, test } from "vitest";
-import { readDeployment } from "../../../../scripts/lib/deployment.ts";
+import { readDeployment } from "../../../harness/deployment.ts";
 import { type LocalWorker, startWorkers } from "../../../../src/tools/local/local-worker.ts";
 import { isLong } from "../../../harness/extent.ts";
 import { steady } from "../../../harness/steady-timing.ts";

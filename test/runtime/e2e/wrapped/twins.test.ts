@@ -1,7 +1,7 @@
 /** Tests that a class does in a replicated object what it does in a plain one, or fails a call with the cause. */
 
 import { afterAll, expect, onTestFinished, test } from "vitest";
-import { readDeployment } from "../../../../scripts/lib/deployment.ts";
+import { readDeployment } from "../../../harness/deployment.ts";
 import { startWorkers } from "../../../../src/tools/local/local-worker.ts";
 import { steady } from "../../../harness/steady-timing.ts";
 import type { stories } from "./twins/stories.ts";

@@ -2,7 +2,7 @@
 
 import { setTimeout as sleep } from "node:timers/promises";
 import { afterAll, beforeAll, expect, test } from "vitest";
-import { readDeployment } from "../../../../scripts/lib/deployment.ts";
+import { readDeployment } from "../../../harness/deployment.ts";
 import { startWorkers } from "../../../../src/tools/local/local-worker.ts";
 import { Random } from "../../../simulation/core/random.ts";
 import { steady } from "../../../harness/steady-timing.ts";

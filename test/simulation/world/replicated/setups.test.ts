@@ -3,7 +3,7 @@
 import { expect, test } from "vitest";
 import { type Replica, Replicated } from "../../../../src/index.ts";
 import type { Sql } from "../../../../src/support/sql/sql.ts";
-import { migrationHistory } from "../../../../scripts/bench/migration-history.ts";
+import { migrationHistory } from "../../../harness/migration-history.ts";
 import { loadReplicated } from "../../../releases/nodes.ts";
 import { exactRows } from "../../../classes/copies.ts";
 import { Random } from "../../core/random.ts";

@@ -3,8 +3,9 @@
 import { execFile } from "node:child_process";
 import { join } from "node:path";
 import { promisify } from "node:util";
-import { findModule } from "../../../test/harness/source-tree.ts";
-import type { Kind, MeteredWorker } from "./metered-worker.ts";
+import { repeat } from "../../test/harness/repeat.ts";
+import { findModule } from "../../test/harness/source-tree.ts";
+import type { Kind, MeteredWorker } from "../../test/runtime/meter/metered-worker.ts";
 
 export interface Load {
   readonly name: string;
@@ -77,15 +78,6 @@ export const loads: readonly Load[] = [
   },
   { ...manyKeys, name: "raftctl import: one key", count: 10_000, isDeferred: true, run: importKeys },
 ];
-
-/** Calls `work` so many times, at most `width` at once. */
-export async function repeat(count: number, width: number, work: () => Promise<unknown>): Promise<void> {
-  let left = count;
-  const loop = async (): Promise<void> => {
-    while (left-- > 0) await work();
-  };
-  await Promise.all(Array.from({ length: width }, loop));
-}
 
 function entriesOf(prefix: string, count: number): { key: string; value: string }[] {
   return Array.from({ length: count }, (_, at) => ({ key: `${prefix}.${at}`, value: "v".repeat(100) }));

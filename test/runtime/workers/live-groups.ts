@@ -8,12 +8,12 @@ import {
   ReplicatedObject,
   type Sql,
   type StateMachine,
-} from "../../src/index.ts";
-import type { Env } from "../../src/support/settings/env.ts";
-import { wrapNode, wrapReplicatedClasses, wrapWorker } from "../../src/tools/emulator/live/index.ts";
-import api, { KeyValueNode as ShippedNode } from "../../src/worker.ts";
+} from "../../../src/index.ts";
+import type { Env } from "../../../src/support/settings/env.ts";
+import { wrapNode, wrapReplicatedClasses, wrapWorker } from "../../../src/tools/emulator/live/index.ts";
+import api, { KeyValueNode as ShippedNode } from "../../../src/worker.ts";
 
-export { PlainObject } from "../../src/tools/emulator/live/index.ts";
+export { PlainObject } from "../../../src/tools/emulator/live/index.ts";
 
 /** All objects run in one isolate, so a test can switch these for all of them. */
 const switches = new Set<string>();

@@ -1,9 +1,9 @@
 /** A replicated object of any size, and a Worker that backs it up with the lines of docs/replicate/operations.md. */
 
-import { sha256 } from "../../src/support/bytes/digest.ts";
-import { Replicated, replicas } from "../../src/index.ts";
+import { sha256 } from "../../../src/support/bytes/digest.ts";
+import { Replicated, replicas } from "../../../src/index.ts";
 
-export { KeyValueNode } from "../../src/store/node.ts";
+export { KeyValueNode } from "../../../src/store/node.ts";
 
 type Item = { id: number; count: number; picture: string };
 

@@ -4,7 +4,7 @@ import { type ChildProcess, spawn } from "node:child_process";
 import { mkdirSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
-import { quietEnvironment } from "../lib/quiet.ts";
+import { quietEnvironment } from "./quiet.ts";
 
 /** A bound for what hangs: an installation from git fetches all tools of this repository, and compiles. */
 const commandMs = 1_200_000;

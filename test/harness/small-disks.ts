@@ -4,7 +4,7 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
-import { readDeployment } from "../lib/deployment.ts";
+import { readDeployment } from "./deployment.ts";
 import { withCalmTiming } from "../../src/tools/local/calm-timing.ts";
 import { startWorkers } from "../../src/tools/local/local-worker.ts";
 
@@ -28,7 +28,7 @@ export async function startSmallCluster({ maxBytes, pages = 0 }: SmallDisks): Pr
   const aborts: string[] = [];
   const worker = {
     name,
-    entry: "scripts/soak/small-disk-worker.ts",
+    entry: "test/runtime/workers/small-disk-worker.ts",
     compatibilityDate,
     compatibilityFlags: [...compatibilityFlags, "experimental"],
     objects: { RAFT_NODE: "KeyValueNode" },

@@ -5,17 +5,17 @@ import { setTimeout as sleep } from "node:timers/promises";
 import type { Plugin } from "esbuild";
 import { Pool } from "undici";
 import { bundle } from "../../../src/tools/local/bundle.ts";
-import { projectPath, readDeployment } from "../../lib/deployment.ts";
-import { prepareWorkerd } from "../bare-workerd.ts";
-import { deleteFolder, newFolder } from "../scratch.ts";
+import { projectPath, readDeployment } from "../../harness/deployment.ts";
+import { prepareWorkerd } from "../../harness/bare-workerd.ts";
+import { deleteFolder, newFolder } from "../../harness/scratch.ts";
 import type { Counts } from "./meter.ts";
 
 /** The module of each kind, and its classes by binding. */
 const kinds = {
-  plain: { path: "scripts/bench/calls/plain-worker.ts", classes: { COUNTER: "Counter" } },
-  machine: { path: "scripts/bench/calls/machine-worker.ts", classes: { RAFT_NODE: "Counter" } },
-  class: { path: "scripts/bench/calls/class-worker.ts", classes: { COUNTER: "Counter", WRAPPED: "Wrapped" } },
-  store: { path: "scripts/bench/calls/store-worker.ts", classes: { RAFT_NODE: "KeyValueNode" } },
+  plain: { path: "test/runtime/meter/plain-worker.ts", classes: { COUNTER: "Counter" } },
+  machine: { path: "test/runtime/meter/machine-worker.ts", classes: { RAFT_NODE: "Counter" } },
+  class: { path: "test/runtime/meter/class-worker.ts", classes: { COUNTER: "Counter", WRAPPED: "Wrapped" } },
+  store: { path: "test/runtime/meter/store-worker.ts", classes: { RAFT_NODE: "KeyValueNode" } },
 };
 
 /** Several times the interval of heartbeats. */
@@ -111,7 +111,7 @@ async function scriptOf(kind: Kind, { root, isNext = false }: Source): Promise<s
       })),
   };
   // The meter is first, because the library keeps the clock that it finds.
-  const first = ["scripts/bench/calls/meter.ts", ...(isNext ? ["scripts/bench/calls/next-formats.ts"] : [])];
+  const first = ["test/runtime/meter/meter.ts", ...(isNext ? ["test/runtime/meter/next-formats.ts"] : [])];
   const main = `"./${kinds[kind].path}"`;
   const lines = [
     ...first.map((path) => `import "./${path}"`),

@@ -1,9 +1,9 @@
 /** The shipped Worker with nodes whose databases are full at `DISK_PAGES`, whatever their configured limit. */
 
-import type { Env } from "../../src/support/settings/env.ts";
-import { KeyValueNode as ShippedNode } from "../../src/store/node.ts";
+import type { Env } from "../../../src/support/settings/env.ts";
+import { KeyValueNode as ShippedNode } from "../../../src/store/node.ts";
 
-export { default } from "../../src/worker.ts";
+export { default } from "../../../src/worker.ts";
 
 interface SmallEnv extends Env {
   /** 0 for no cap. */

@@ -1,6 +1,6 @@
 /** A Worker with a replicated class and no key-value store, for the console's tests. */
 
-import { Replicated, replicas, withMount } from "../../src/index.ts";
+import { Replicated, replicas, withMount } from "../../../src/index.ts";
 
 export class Room extends Replicated {
   static override readonly reads = ["messages"];

@@ -2,7 +2,7 @@
 
 import assert from "node:assert/strict";
 
-export const backupWorker = { entry: "scripts/bench/backup-object.ts", objects: { CART: "LargeCart" } };
+export const backupWorker = { entry: "test/runtime/workers/backup-object.ts", objects: { CART: "LargeCart" } };
 
 interface Content {
   readonly digest: string;
