@@ -63,7 +63,8 @@ export default defineConfig({
           name: "unit",
           // Modules are loaded once for all files, which halves the time. What a test patches it puts back.
           isolate: false,
-          include: ["test/**/*.test.ts"],
+          // Other folders of scripts have packages of their own, with foreign tests.
+          include: ["test/**/*.test.ts", "scripts/*.test.ts", "scripts/lib/*.test.ts"],
           exclude: [
             "test/runtime/workerd/**",
             "test/runtime/e2e/**",

@@ -4,11 +4,11 @@ import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "nod
 import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
-import { findBrokenLinks } from "../../scripts/site/broken-links.ts";
-import { definedNames } from "../../scripts/site/defined-names.ts";
-import { homePageOf, sidebarOf } from "../../scripts/site/navigation.ts";
-import { collectPages } from "../../scripts/site/pages.ts";
-import { projectPath } from "../harness/source-tree.ts";
+import { findBrokenLinks } from "./site/broken-links.ts";
+import { definedNames } from "./site/defined-names.ts";
+import { homePageOf, sidebarOf } from "./site/navigation.ts";
+import { collectPages } from "./site/pages.ts";
+import { projectPath } from "../test/harness/source-tree.ts";
 
 function folderWith(files: Readonly<Record<string, string>>): string {
   const folder = mkdtempSync(join(tmpdir(), "durable-raft-site-"));
@@ -24,7 +24,7 @@ test("a link out of the manual leads to a page, and what looks like a link in co
   const code = "`a[0](b)`\n\n```js\nc[0](d);\n```\n";
   const pages = collectPages(
     folderWith({
-      "docs/README.md": `[\`a\`](../README.md#start) [b](../src/) [c](https://example.com) [d](gone.md) ${code}`,
+      "docs/README.md": `[\`a\`](../test/README.md#start) [b](../src/) [c](https://example.com) [d](gone.md) ${code}`,
       "README.md": "[manual](docs/README.md) ![picture](docs/a.png)",
       "docs/a.png": "",
       "src/a.ts": "// ```\n",

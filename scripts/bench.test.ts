@@ -1,13 +1,13 @@
 /** Tests the command line and the reports of `npm run bench`. */
 
 import { describe, expect, test } from "vitest";
-import { readRatios, replaceTables } from "../../scripts/bench/documented.ts";
-import { compare } from "../../scripts/bench/figure-values.ts";
-import { parseOptions } from "../../scripts/bench/options.ts";
-import { keyOf } from "../../scripts/bench/requests.ts";
-import type { Run } from "../../scripts/bench/result.ts";
-import { counterEntry, safeguards, withoutSafeguard } from "../../scripts/bench/safeguards.ts";
-import { bundleWorker } from "../../src/tools/local/bundle.ts";
+import { readRatios, replaceTables } from "./bench/documented.ts";
+import { compare } from "./bench/figure-values.ts";
+import { parseOptions } from "./bench/options.ts";
+import { keyOf } from "./bench/requests.ts";
+import type { Run } from "./bench/result.ts";
+import { counterEntry, safeguards, withoutSafeguard } from "./bench/safeguards.ts";
+import { bundleWorker } from "../src/tools/local/bundle.ts";
 
 const figures = {
   perSecond: 4000,

@@ -3,8 +3,8 @@
 import { readFileSync } from "node:fs";
 import { resolve } from "node:path";
 import { expect, test } from "vitest";
-import { exportPages, pages, readBlocks, withoutBlocks } from "../harness/examples.ts";
-import { projectPath } from "../harness/source-tree.ts";
+import { exportPages, pages, readBlocks, withoutBlocks } from "../test/harness/examples.ts";
+import { projectPath } from "../test/harness/source-tree.ts";
 
 const read = (path: string): string => readFileSync(resolve(projectPath, path), "utf8");
 

@@ -4,8 +4,8 @@ import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterEach, beforeEach, expect, test } from "vitest";
-import { formatTally, parseTally } from "../../scripts/lib/tally.ts";
-import { countTests } from "../../scripts/lib/vitest-report.ts";
+import { formatTally, parseTally } from "./tally.ts";
+import { countTests } from "./vitest-report.ts";
 
 let folder: string;
 
