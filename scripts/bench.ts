@@ -1,36 +1,40 @@
-/** `npm run bench`: measures this project beside others on this machine, and a user's own workload. */
+/** `npm run bench`: runs one of the benchmarks. */
 
-import { measureCalls } from "./bench/calls.ts";
-import { type Mode, type Options, parseOptions, usage } from "./bench/options.ts";
-import { measureProcesses } from "./bench/processes.ts";
-import { measureSafeguards } from "./bench/safeguards.ts";
-import { cleanUpAtExit } from "../test/harness/scratch.ts";
-import { measureStart } from "./bench/start.ts";
-import { measureThroughput } from "./bench/throughput.ts";
-import { measureWorld } from "./bench/world.ts";
+import { runSubject } from "./lib/subjects.ts";
 
-/** Each returns false if it fails. */
-const modes: Record<Mode, (options: Options) => Promise<unknown>> = {
-  requests: measureThroughput,
-  document: measureThroughput,
-  workload: measureThroughput,
-  calls: measureCalls,
-  start: measureStart,
-  processes: measureProcesses,
-  world: measureWorld,
-  safeguards: ({ settings }) => measureSafeguards(settings.rounds),
-};
-
-const options = readOptions();
-cleanUpAtExit();
-if (options === null) console.log(usage);
-else if ((await modes[options.mode](options)) === false) process.exitCode = 1;
-
-function readOptions(): Options | null {
-  try {
-    return parseOptions(process.argv.slice(2), process.env["API_TOKEN"] ?? "");
-  } catch (error) {
-    console.error(`npm run bench: ${error instanceof Error ? error.message : String(error)}`);
-    process.exit(2);
-  }
-}
+await runSubject("bench", {
+  general: {
+    summary: "throughput, latency, CPU time and prices, or your own workload; the default",
+    run: () => import("./bench/subjects/general.ts"),
+  },
+  free: {
+    summary: "the calls that count against the Free plan's daily quotas",
+    words: "",
+    run: () => import("./bench/subjects/free.ts"),
+  },
+  "machine-backups": {
+    summary: "the backups and restores of a state machine",
+    words: "",
+    run: () => import("./bench/subjects/machine-backups.ts"),
+  },
+  migrations: {
+    summary: "the CPU time that a history of migrations costs a new object",
+    words: "[LENGTH\u2026]",
+    run: () => import("./bench/subjects/migrations.ts"),
+  },
+  restarts: {
+    summary: "failed and doubled calls while plain and replicated objects restart",
+    words: "[RESTARTS]",
+    run: () => import("./bench/subjects/restarts.ts"),
+  },
+  restore: {
+    summary: "time and memory of raftctl restore, from large files or from the bucket",
+    words: "[MB\u2026] | --keys [COUNT\u2026]",
+    run: () => import("./build-raftctl.ts").then(() => import("./bench/subjects/restore.ts")),
+  },
+  work: {
+    summary: "the calls that list and steer pending effects",
+    words: "",
+    run: () => import("./bench/subjects/work.ts"),
+  },
+});

@@ -1,4 +1,4 @@
-/** `npm run canary`: runs the workerd tests, and those of the ways out, on the newest published workerd, which it installs outside of the project. */
+/** `node scripts/canary.ts`: runs the workerd tests, and those of the ways out, on the newest published workerd, which it installs outside of the project. */
 
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { createRequire } from "node:module";
@@ -10,7 +10,7 @@ import { projectPath } from "../test/harness/deployment.ts";
 import { runNode } from "./lib/run-command.ts";
 import { addTallies, formatTally, parseTally, type Tally } from "./lib/tally.ts";
 
-const usage = `npm run canary -- [--workerd VERSION] [WORDS…] | --autogates
+const usage = `node scripts/canary.ts [--workerd VERSION] [WORDS…] | --autogates
   --workerd    another version than the newest
   --autogates  only the tests of the gates, on the project's own workerd
   WORDS        only the test files with these words in their paths
@@ -50,7 +50,7 @@ function install(version: string): string {
   const manifestPath = join(folder, "package.json");
   writeFileSync(manifestPath, JSON.stringify({ private: true, dependencies: { workerd: version } }));
   if (spawnSync("npm", ["install", "--ignore-scripts", "--prefix", folder], { stdio: "inherit" }).status !== 0) {
-    console.error(`npm run canary: workerd@${version} could not be installed.`);
+    console.error(`node scripts/canary.ts: workerd@${version} could not be installed.`);
     process.exit(1);
   }
   const workerd = createRequire(manifestPath)("workerd") as { readonly default: string; readonly version: string };

@@ -22,7 +22,7 @@ const { values } = parseArgs({
 
 if (values.next) useNextFormats();
 if (values.help) {
-  console.log(`npm run compare:etcd -- [--minutes M] [--seed S] [--seeds N] [--calls C] [--next]
+  console.log(`node scripts/compare-etcd.ts [--minutes M] [--seed S] [--seeds N] [--calls C] [--next]
   --minutes  the time limit (5)
   --seed     the first seed (1)
   --seeds    the number of seeds, each with a new etcd (as many as the time allows)

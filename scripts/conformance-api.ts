@@ -1,5 +1,5 @@
 /**
- * `npm run conformance:api [URL]`: compares the API with recorded responses of etcd's JSON gateway.
+ * `node scripts/conformance-api.ts [URL]`: compares the API with recorded responses of etcd's JSON gateway.
  *
  * With `--record` it starts a real etcd instead, and records its responses anew. With `--next` its own cluster writes the
  * stored forms of the next release.

@@ -1,4 +1,4 @@
-/** `npm run conformance:grpc`: runs unchanged clients of etcd against `raftctl grpc-proxy` and a local cluster. */
+/** `node scripts/conformance-grpc.ts`: runs unchanged clients of etcd against `raftctl grpc-proxy` and a local cluster. */
 
 import { resolve } from "node:path";
 import { parseArgs } from "node:util";
@@ -13,7 +13,7 @@ import { projectPath } from "../test/harness/deployment.ts";
 import { useNextFormats } from "../test/harness/next-formats.ts";
 import { formatTally, skippedExitCode } from "./lib/tally.ts";
 
-const usage = `npm run conformance:grpc -- [etcd3] [etcdctl] [outage] [kube-apiserver] [kube-controller-manager] [options]
+const usage = `node scripts/conformance-grpc.ts [etcd3] [etcdctl] [outage] [kube-apiserver] [kube-controller-manager] [options]
 
   Runs the named suites, or all whose clients are installed. All servers listen on 127.0.0.1.
 

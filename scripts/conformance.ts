@@ -1,5 +1,5 @@
 /**
- * `npm run conformance -- FILE`: compares the core with the recorded scenarios of etcd/raft.
+ * `node scripts/conformance.ts FILE`: compares the core with the recorded scenarios of etcd/raft.
  *
  * The file has one `RecordedStep` a line. It derives from etcd/raft's own test data, so it is not in this repository.
  */
@@ -39,7 +39,7 @@ const intended = new Map([
 ]);
 
 if (file === undefined) {
-  console.log("skipped, because no recording of etcd/raft's scenarios was given: npm run conformance -- FILE");
+  console.log("skipped, because no recording of etcd/raft's scenarios was given: node scripts/conformance.ts FILE");
   process.exit(skippedExitCode);
 }
 

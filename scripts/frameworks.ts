@@ -10,7 +10,7 @@ import { steps } from "./frameworks/steps.ts";
 import { projectPath } from "../test/harness/deployment.ts";
 import { Project } from "../test/harness/npm-project.ts";
 
-const usage = `npm run frameworks -- [options] [${Object.keys(frameworks).join(" ")}]
+const usage = `node scripts/frameworks.ts [options] [${Object.keys(frameworks).join(" ")}]
 
 Needs pnpm 10 and a registry.
 

@@ -1,11 +1,11 @@
-/** `npm run fuzz:parsers`: sends inflated input to each parser of a cluster whose heap has the size of an isolate. */
+/** `node scripts/fuzz-parsers.ts`: sends inflated input to each parser of a cluster whose heap has the size of an isolate. */
 
 import { existsSync, readFileSync } from "node:fs";
 import { parseArgs } from "node:util";
 import { startCappedCluster } from "../test/simulation/fuzz/capped-cluster.ts";
 import { drawInput, type InflatedInput } from "../test/simulation/fuzz/inflated-input.ts";
 
-const usage = `npm run fuzz:parsers -- [--inputs N] [--seed S] [--untimed]
+const usage = `node scripts/fuzz-parsers.ts [--inputs N] [--seed S] [--untimed]
   --inputs   the number of inputs (500)
   --seed     the seed of the first input (random); each further one has the next number
   --untimed  print the slowest refusal, but do not fail for it: processor time depends on the machine`;
@@ -55,7 +55,7 @@ process.exit(failures === 0 ? 0 : 1);
 
 function fail(seed: number, { description }: InflatedInput, reason: string): void {
   failures += 1;
-  print(`${description}\n  ${reason}\n  repeat: npm run fuzz:parsers -- --seed ${seed} --inputs 1`);
+  print(`${description}\n  ${reason}\n  repeat: node scripts/fuzz-parsers.ts --seed ${seed} --inputs 1`);
 }
 
 async function measure(input: InflatedInput): Promise<{ outcomes: readonly string[]; tookMs: number }> {

@@ -1,11 +1,11 @@
-/** `npm run fuzz`: sends invalid input to each interface of the nodes and the Worker until a promise breaks. */
+/** `node scripts/fuzz.ts`: sends invalid input to each interface of the nodes and the Worker until a promise breaks. */
 
 import { parseArgs } from "node:util";
 import type { FuzzTarget } from "../test/simulation/fuzz/fuzz-target.ts";
 import type { Failure, Tally } from "../test/simulation/fuzz/campaign.ts";
 import { provideWorkerdModules } from "../test/simulation/fuzz/workerd-modules.ts";
 
-const usage = `npm run fuzz -- [--inputs N] [--door NAME] [--seed S] [--minutes M] [--path P]
+const usage = `node scripts/fuzz.ts [--inputs N] [--door NAME] [--seed S] [--minutes M] [--path P]
   --inputs   the total number of inputs (20000)
   --minutes  the time limit, instead of a number of inputs
   --door     a single target: frames, snapshot, internal, rest, coordination, stream or etcd
@@ -126,7 +126,7 @@ function summarize({ name }: FuzzTarget, { inputs, outcomes }: Tally, tookMs: nu
 
 /** Formats the broken promise, the shrunk input, and the command that repeats it. */
 function tellFailure({ target, seed, inputs, path, input, reason }: Failure): string {
-  const again = `npm run fuzz -- --door ${target} --seed ${seed} --inputs ${inputs}`;
+  const again = `node scripts/fuzz.ts --door ${target} --seed ${seed} --inputs ${inputs}`;
   const alone = path === "" ? "" : `\n  only this input: ${again} --path ${path}`;
   const shrunk = input === "" ? "" : `\n  shrunk input: ${input}`;
   return `\n${reason}${shrunk}\n  repeat: ${again}${alone}\n`;

@@ -1,4 +1,4 @@
-/** `npm run idle`: counts what the objects of a quiescent group in workerd do in a minute of real time. */
+/** `node scripts/idle.ts`: counts what the objects of a quiescent group in workerd do in a minute of real time. */
 
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -11,7 +11,7 @@ import { type LocalCluster, startLocalCluster } from "../test/harness/local-clus
 
 const usage = `Counts requests, calls and alarms of a quiescent group, and of the same group awake.
 
-  npm run idle -- [--seconds N]
+  node scripts/idle.ts [--seconds N]
 
   --seconds N   how long to count in each state (60)`;
 

@@ -1,4 +1,4 @@
-/** `npm run memory`: measures what an isolate holds after a collection, with many groups, unread watches, large reads, a backup or a mix. */
+/** `node scripts/memory.ts`: measures what an isolate holds after a collection, with many groups, unread watches, large reads, a backup or a mix. */
 
 import { once } from "node:events";
 import { mkdtempSync, rmSync } from "node:fs";
@@ -11,7 +11,7 @@ import { heapMeter } from "./lib/heap.ts";
 import { startLocalCluster } from "../test/harness/local-cluster.ts";
 import { backUpAndRestore, backupWorker } from "../test/harness/object-backup.ts";
 
-const usage = `npm run memory -- groups|watches|reads|backup|machine|mixed [--count N] [--keys N] [--value-bytes N]
+const usage = `node scripts/memory.ts groups|watches|reads|backup|machine|mixed [--count N] [--keys N] [--value-bytes N]
   groups   each group imports --keys keys (1000) with values of --value-bytes (300), and its nodes stay in memory
   watches  server-sent watches of one key are never read, while it gets ten values of --value-bytes (1000000)
   reads    transactions at the same time each read seven such values

@@ -1,4 +1,4 @@
-/** `npm run model`: samples the formal model, checks its invariants, and replays the traces with the real core. */
+/** `node scripts/model.ts`: samples the formal model, checks its invariants, and replays the traces with the real core. */
 
 import { copyFileSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -20,7 +20,7 @@ import { memberMutants } from "../test/simulation/core/member-mutants.ts";
 import { mutants } from "../test/simulation/core/mutants.ts";
 import { type Finding, findMutant, reportMutants } from "../test/simulation/mutants/mutant-runner.ts";
 
-const usage = `npm run model -- [--samples N] [--steps N] [--seed N] [--mutants]
+const usage = `node scripts/model.ts [--samples N] [--steps N] [--seed N] [--mutants]
   --samples  how many ways to go (200)
   --steps    how long each is (150)
   --seed     the first seed

@@ -5,7 +5,7 @@ import { reportMutants } from "../test/simulation/mutants/mutant-runner.ts";
 import { recordSeed, suites } from "../test/simulation/mutants/mutant-suites.ts";
 
 const usage = `npm run mutants -- [--of NAME] [--only TEXT] [--sample] [--seed N | --known | --record] [--seeds N] [--seconds N]
-  --of       whose mutants: ${Object.keys(suites).join(", ")}; default core. The model's have npm run model -- --mutants
+  --of       whose mutants: ${Object.keys(suites).join(", ")}; default core. The model's have node scripts/model.ts --mutants
   --guards   short for --of guards. Each has one test, and its name begins with that of its file
   --only     only those with this text in their names
   --sample   only those that .ci/run runs

@@ -1,5 +1,5 @@
 /**
- * `npm run round-trip`: fills a group, exports it, backs it up, and restores both, while the nodes and the client are
+ * `node scripts/round-trip.ts`: fills a group, exports it, backs it up, and restores both, while the nodes and the client are
  * killed again and again.
  *
  * Compares the copies with the source, and prints the time and the memory of each step. With `--state`, a run that was ended

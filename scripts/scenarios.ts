@@ -1,4 +1,4 @@
-/** `npm run scenarios`: compares the core with the recorded traces in src/tools/lab/stories, or updates them. */
+/** `node scripts/scenarios.ts`: compares the core with the recorded traces in src/tools/lab/stories, or updates them. */
 
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
@@ -6,7 +6,7 @@ import { parseArgs } from "node:util";
 import { readStoryFiles, storiesPath } from "../src/tools/bundles/lab.ts";
 import { replayFile, titleOf } from "../src/tools/lab/engine/scenario-file.ts";
 
-const usage = `npm run scenarios -- [--update] [NAME…]
+const usage = `node scripts/scenarios.ts [--update] [NAME…]
   --update  update the traces; review the difference before you commit it
   NAME      only scenarios with this in their file name`;
 

@@ -1,4 +1,4 @@
-/** `npm run screenshots`: takes the documentation's pictures of the console and the laboratory, from a cluster of its own. */
+/** `node scripts/screenshots.ts`: takes the documentation's pictures of the console and the laboratory, from a cluster of its own. */
 
 import { mkdirSync, mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";

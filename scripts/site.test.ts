@@ -24,7 +24,7 @@ test("a link out of the manual leads to a page, and what looks like a link in co
   const code = "`a[0](b)`\n\n```js\nc[0](d);\n```\n";
   const pages = collectPages(
     folderWith({
-      "docs/README.md": `[\`a\`](../test/README.md#start) [b](../src/) [c](https://example.com) [d](gone.md) ${code}`,
+      "docs/README.md": `[\`a\`](../README.md#start) [b](../src/) [c](https://example.com) [d](gone.md) ${code}`,
       "README.md": "[manual](docs/README.md) ![picture](docs/a.png)",
       "docs/a.png": "",
       "src/a.ts": "// ```\n",

@@ -1,5 +1,5 @@
 /**
- * `npm run smoke`: writes a real data set over HTTP while the leader crashes three times, and then checks the content.
+ * `node scripts/smoke.ts`: writes a real data set over HTTP while the leader crashes three times, and then checks the content.
  */
 
 import { mkdtempSync, rmSync } from "node:fs";

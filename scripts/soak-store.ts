@@ -1,4 +1,4 @@
-/** `npm run soak`: keeps a small store full for a long time, and prints memory, sizes and failures. */
+/** `node scripts/soak-store.ts`: keeps a small store full for a long time, and prints memory, sizes and failures. */
 
 import { setTimeout as sleep } from "node:timers/promises";
 import { parseArgs } from "node:util";

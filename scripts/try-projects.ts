@@ -1,4 +1,4 @@
-/** `npm run projects -- FOLDER [NAME…]`: adds the store to a copy of each project in a folder, installs it and makes a dry-run deploy. */
+/** `node scripts/try-projects.ts FOLDER [NAME…]`: adds the store to a copy of each project in a folder, installs it and makes a dry-run deploy. */
 
 import { cpSync, existsSync, mkdtempSync, readdirSync, readFileSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -11,7 +11,7 @@ import { CommandError, Project } from "../test/harness/npm-project.ts";
 
 type Verdict = "accepted" | "refused" | "fails without the store" | "BROKEN";
 
-const usage = `Usage: npm run projects -- FOLDER [NAME…] [--manager npm|pnpm] [--add="FLAGS"] [--builds FILE]
+const usage = `Usage: node scripts/try-projects.ts FOLDER [NAME…] [--manager npm|pnpm] [--add="FLAGS"] [--builds FILE]
 Run \`npm run build\` first. Each project's own build script runs, so read those before.
 FILE is JSON, and maps the name of a project to the command that replaces its build script.`;
 

@@ -25,7 +25,7 @@ test.each(markdown)("$path links to what is there", ({ path, text }) => {
 
 test("messages, comments, templates and settings name pages and headings that exist", () => {
   const mentions = tree
-    .filter(({ path }) => /^(?:src\/|scripts\/|docs\/|wrangler\.toml$)/.test(path))
+    .filter(({ path }) => /^(?:src\/|scripts\/|docs\/|wrangler\.toml$)/.test(path) && !path.endsWith(".test.ts"))
     .flatMap(({ path, text }) => pagesNamedIn(text).map((target) => ({ path, target })));
   expect(mentions.map(({ path }) => path)).toContain("wrangler.toml");
   expect(mentions.filter(({ target }) => !leadsSomewhere("README.md", target))).toEqual([]);

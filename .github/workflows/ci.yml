@@ -54,7 +54,7 @@ jobs:
         with:
           node-version: 26
       - run: npm ci
-      - run: npm run canary
+      - run: node scripts/canary.ts
 
   # Each push runs the mutants of the core, and a sample of the others. All of them would take too long for that.
   long:
@@ -64,12 +64,12 @@ jobs:
       fail-fast: false
       matrix:
         command:
-          - mutants -- --of guards
-          - mutants -- --of system --known --seconds 1800
-          - mutants -- --of replicated --known --seconds 1800
-          - mutants -- --of chaos --seconds 900
-          - model -- --seed 1 --mutants
-          - test -- --long --project=unit --project=simulated
+          - npm run mutants -- --of guards
+          - npm run mutants -- --of system --known --seconds 1800
+          - npm run mutants -- --of replicated --known --seconds 1800
+          - npm run mutants -- --of chaos --seconds 900
+          - node scripts/model.ts --seed 1 --mutants
+          - npm test -- --long --project=unit --project=simulated
     timeout-minutes: 180
     steps:
       - uses: actions/checkout@v5
@@ -77,4 +77,4 @@ jobs:
         with:
           node-version: 26
       - run: npm ci
-      - run: npm run ${{ matrix.command }}
+      - run: ${{ matrix.command }}

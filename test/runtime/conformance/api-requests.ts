@@ -1,7 +1,7 @@
 /**
  * The requests to etcd's JSON gateway whose responses are recorded in `etcd-responses.ndjson`.
  *
- * They depend on each other, so they are sent in order. After a change, run `npm run conformance:api -- --record`.
+ * They depend on each other, so they are sent in order. After a change, run `node scripts/conformance-api.ts --record`.
  */
 
 export interface ApiRequest {

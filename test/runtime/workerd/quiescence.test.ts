@@ -38,7 +38,7 @@ test("an idle group sets no alarm, writes no row and makes no call", async () =>
   const figuresBefore = await figures();
   const activity = faults.activityOf(group.object("n1"));
   const before = { ...activity };
-  // `npm run idle` waits for a whole minute.
+  // `node scripts/idle.ts` waits for a whole minute.
   await scheduler.wait(4 * leader.timing.heartbeatMs);
   expect(activity).toEqual(before);
   expect(await figures()).toEqual(figuresBefore);

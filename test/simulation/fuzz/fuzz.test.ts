@@ -1,4 +1,4 @@
-/** Runs a small part of `npm run fuzz`: invalid input never crashes a node, and always gets a documented error. */
+/** Runs a small part of `node scripts/fuzz.ts`: invalid input never crashes a node, and always gets a documented error. */
 
 import { afterAll, afterEach, beforeAll, describe, expect, test, vi } from "vitest";
 import { extent, isLong } from "../../harness/extent.ts";

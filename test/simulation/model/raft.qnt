@@ -1,6 +1,6 @@
 // A model of the protocol in src/raft: elections with pre-votes, replication, membership changes that are in force once
 // they
-// are applied, reads confirmed by rounds, and quiescent groups. `npm run model` samples it, checks the invariants at
+// are applied, reads confirmed by rounds, and quiescent groups. `node scripts/model.ts` samples it, checks the invariants at
 // the end,
 // and replays the traces with the real core.
 //

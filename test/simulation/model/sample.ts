@@ -91,7 +91,7 @@ export interface Sampled {
 /** Quint's own simulator is slower than the one that it would download, but needs no download. */
 const backend = "typescript";
 
-/** Checking types takes half of a short run. `npm run model` checks those of these files with `resumption`, which imports them. */
+/** Checking types takes half of a short run. `node scripts/model.ts` checks those of these files with `resumption`, which imports them. */
 const importedPaths = new Set([protocol.path, replacement.path]);
 const skipTypeCheck = pathToFileURL(join(projectPath, "test/simulation/model/skip-type-check.ts")).href;
 

@@ -1,4 +1,4 @@
-/** Runs that have broken a promise, which `npm run simulate:system -- --known` repeats. */
+/** Runs that have broken a promise, which `npm run simulate -- system --known` repeats. */
 
 export interface KnownSeed {
   readonly seed: number;

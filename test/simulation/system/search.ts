@@ -79,6 +79,6 @@ const longestShrinkMs = 30_000;
 function describeFailure({ seed, plot, failure }: RunResult): string {
   return [
     failure?.message,
-    `replay: npm run simulate:system -- --seed ${seed}${writesNextFormats() ? " --next" : ""} --plot "${formatPlot(plot)}" --trace`,
+    `replay: npm run simulate -- system --seed ${seed}${writesNextFormats() ? " --next" : ""} --plot "${formatPlot(plot)}" --trace`,
   ].join("\n");
 }

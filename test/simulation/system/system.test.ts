@@ -1,4 +1,4 @@
-/** Tests the system simulator: runs are reproducible, and mutants are found. `npm run simulate:system` runs its seeds. */
+/** Tests the system simulator: runs are reproducible, and mutants are found. `npm run simulate -- system` runs its seeds. */
 
 import { expect, test } from "vitest";
 import { findMutant, seedsAfterShift } from "../mutants/mutant-runner.ts";

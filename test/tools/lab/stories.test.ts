@@ -17,7 +17,7 @@ let undo: (() => void) | undefined;
 afterEach(() => undo?.());
 
 test.each(Object.entries(files))("%s gives its recorded trace, and violates nothing", (_, recorded) => {
-  // If the protocol has changed on purpose, review the difference: npm run scenarios -- --update
+  // If the protocol has changed on purpose, review the difference: node scripts/scenarios.ts --update
   expect(replayFile(recorded)).toBe(recorded);
 });
 

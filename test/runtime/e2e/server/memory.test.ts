@@ -72,7 +72,7 @@ test.each(["put", "transaction"].flatMap((call) => ["stream", "bytes", "blob"].m
   },
 );
 
-test("a sample of `npm run fuzz:parsers` ends neither a request nor the process", async () => {
+test("a sample of `node scripts/fuzz-parsers.ts` ends neither a request nor the process", async () => {
   const inputs = Array.from({ length: 12 }, (_, seed) => drawInput(seed, 200_000));
   const outcomes = await Promise.all(inputs.map((input) => cluster.send(input)));
   expect(outcomes.flat().filter((outcome) => outcome.startsWith("400")).length).toBeGreaterThan(2);

@@ -1,4 +1,4 @@
-/** Tests a small fleet of rooms that moves in and back. `npm run simulate:fleet` plays the same scene with thousands. */
+/** Tests a small fleet of rooms that moves in and back. `npm run simulate -- fleet` plays the same scene with thousands. */
 
 import { expect, test } from "vitest";
 import { Fleet, type Room } from "./fleet.ts";

@@ -7,9 +7,9 @@ import { createServer } from "node:http";
 import type { AddressInfo } from "node:net";
 import { join } from "node:path";
 import { setTimeout } from "node:timers/promises";
-import { connect, RaftAdmin } from "../src/client/index.ts";
-import { startCluster } from "../src/tools/local/testing.ts";
-import { cleanUpAtExit, newFolder } from "../test/harness/scratch.ts";
+import { connect, RaftAdmin } from "../../../src/client/index.ts";
+import { startCluster } from "../../../src/tools/local/testing.ts";
+import { cleanUpAtExit, newFolder } from "../../../test/harness/scratch.ts";
 
 cleanUpAtExit();
 const seen = { requests: 0 };
@@ -22,7 +22,7 @@ const host = `localhost:${(provider.address() as AddressInfo).port}`;
 const config = join(newFolder(), "wrangler.json");
 const project = {
   name: "shop",
-  main: join(import.meta.dirname, "../scripts/bench/paying-shop.ts"),
+  main: join(import.meta.dirname, "../../../scripts/bench/paying-shop.ts"),
   compatibility_date: "2027-01-08",
   durable_objects: { bindings: [{ name: "SHOP", class_name: "Shop" }] },
   migrations: [{ tag: "v1", new_sqlite_classes: ["Shop"] }],

@@ -1,10 +1,10 @@
-/** `npm run bench:restarts -- [RESTARTS]`: the calls that fail or take effect twice when their object restarts. */
+/** `npm run bench -- restarts [RESTARTS]`: the calls that fail or take effect twice when their object restarts. */
 
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
-import { startCluster } from "../src/tools/local/testing.ts";
-import { Random } from "../test/simulation/core/random.ts";
-import type { Contestant } from "./bench/restarts/worker.ts";
+import { startCluster } from "../../../src/tools/local/testing.ts";
+import { Random } from "../../../test/simulation/core/random.ts";
+import type { Contestant } from "../restarts/worker.ts";
 
 interface Call {
   readonly id: string;
@@ -24,7 +24,7 @@ const round = { calls: 20, durationMs: 1000 };
 const objects = 4;
 
 await using cluster = await startCluster({
-  config: join(import.meta.dirname, "bench/restarts/wrangler.toml"),
+  config: join(import.meta.dirname, "../restarts/wrangler.toml"),
   network: true,
 });
 const rows: Record<string, object> = {};

@@ -3,8 +3,8 @@
 import assert from "node:assert/strict";
 import { writeFile } from "node:fs/promises";
 import { join } from "node:path";
-import { startCluster, type TestCluster } from "../src/tools/local/testing.ts";
-import { cleanUpAtExit, newFolder } from "../test/harness/scratch.ts";
+import { startCluster, type TestCluster } from "../../../src/tools/local/testing.ts";
+import { cleanUpAtExit, newFolder } from "../../../test/harness/scratch.ts";
 
 cleanUpAtExit();
 const folder = newFolder();
@@ -17,7 +17,7 @@ async function start(isPlanned: boolean): Promise<TestCluster> {
   };
   const project = {
     name: "book",
-    main: join(import.meta.dirname, "../scripts/bench/planned-machine.ts"),
+    main: join(import.meta.dirname, "../../../scripts/bench/planned-machine.ts"),
     compatibility_date: "2027-01-08",
     durable_objects: { bindings: [{ name: "BOOK", class_name: "BookNode" }] },
     migrations: [{ tag: "v1", new_sqlite_classes: ["BookNode"] }],

@@ -1,8 +1,8 @@
-/** `npm run simulate:fleet`: moves fleets of rooms in and back in virtual time, and compares their bills. */
+/** `npm run simulate -- fleet`: moves fleets of rooms in and back in virtual time, and compares their bills. */
 
 import { parseArgs } from "node:util";
-import { provideWorkerdModules } from "../test/simulation/fuzz/workerd-modules.ts";
-import type { FleetReport, Phase } from "../test/simulation/world/fleet/scene.ts";
+import { provideWorkerdModules } from "../../test/simulation/fuzz/workerd-modules.ts";
+import type { FleetReport, Phase } from "../../test/simulation/world/fleet/scene.ts";
 
 const { values } = parseArgs({
   options: {
@@ -17,7 +17,7 @@ if (!/^(?:\d\d?|100)$/.test(values.busy)) throw new Error("--busy takes a percen
 
 // Not before, because this module imports what only workerd has.
 provideWorkerdModules();
-const { playFleet } = await import("../test/simulation/world/fleet/scene.ts");
+const { playFleet } = await import("../../test/simulation/world/fleet/scene.ts");
 
 const print = (line: string): void => void process.stdout.write(`${line}\n`);
 const whole = (count: number): string => Math.round(count).toLocaleString("en-US");

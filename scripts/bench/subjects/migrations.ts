@@ -3,18 +3,18 @@
 import assert from "node:assert/strict";
 import { join } from "node:path";
 import { setTimeout } from "node:timers/promises";
-import { bundleWorker } from "../src/tools/local/bundle.ts";
-import { calmTiming } from "../src/tools/local/calm-timing.ts";
-import { startWorkers } from "../src/tools/local/local-worker.ts";
-import { migrationHistory } from "../test/harness/migration-history.ts";
-import { serverSeconds } from "./bench/processor-time.ts";
-import { cleanUpAtExit, newFolder } from "../test/harness/scratch.ts";
-import { readDeployment } from "../test/harness/deployment.ts";
+import { bundleWorker } from "../../../src/tools/local/bundle.ts";
+import { calmTiming } from "../../../src/tools/local/calm-timing.ts";
+import { startWorkers } from "../../../src/tools/local/local-worker.ts";
+import { migrationHistory } from "../../../test/harness/migration-history.ts";
+import { serverSeconds } from "../processor-time.ts";
+import { cleanUpAtExit, newFolder } from "../../../test/harness/scratch.ts";
+import { readDeployment } from "../../../test/harness/deployment.ts";
 
 const objectCount = 3;
 
 cleanUpAtExit();
-const entry = join(import.meta.dirname, "../scripts/bench/migrating-worker.ts");
+const entry = join(import.meta.dirname, "../../../scripts/bench/migrating-worker.ts");
 const bundled = await bundleWorker(entry);
 const { compatibilityDate, compatibilityFlags } = readDeployment();
 const objects = { Plain: "Plain", WithSetup: "WithSetup", WithSteps: "WithSteps" };

@@ -1,10 +1,10 @@
-/** `npm run simulate:upgrade`: plays many rolling deploys from the previous release, and a stop of each release. */
+/** `npm run simulate -- upgrade`: plays many rolling deploys from the previous release, and a stop of each release. */
 
 import { parseArgs } from "node:util";
-import { provideWorkerdModules } from "../test/simulation/fuzz/workerd-modules.ts";
-import { formatTally } from "./lib/tally.ts";
+import { provideWorkerdModules } from "../../test/simulation/fuzz/workerd-modules.ts";
+import { formatTally } from "../lib/tally.ts";
 
-const usage = `npm run simulate:upgrade -- [--release COMMIT] [--seed N] [--seeds N] [--trace]
+const usage = `npm run simulate -- upgrade [--release COMMIT] [--seed N] [--seeds N] [--trace]
   --release  only this release
   --seed     the first seed: 1 unless said
   --seeds    how many for each release: 20 unless said
@@ -27,8 +27,8 @@ if (values.help) {
 
 // Only now, as these modules import what Node has not.
 provideWorkerdModules();
-const { loadRelease, newProjectFormats, previousRelease, releases } = await import("../test/releases/nodes.ts");
-const { rollingUpgrade, stoppedUpgrade } = await import("../test/releases/upgrade-run.ts");
+const { loadRelease, newProjectFormats, previousRelease, releases } = await import("../../test/releases/nodes.ts");
+const { rollingUpgrade, stoppedUpgrade } = await import("../../test/releases/upgrade-run.ts");
 
 const print = (line: string): void => void process.stdout.write(`${line}\n`);
 const note = (atMs: number, actor: string, what: string): void => print(`${atMs.toFixed(1)} ${actor} ${what}`);
@@ -52,7 +52,7 @@ for (const commit of commits) {
       tally[result.failure === null ? "passed" : "failed"] += 1;
       if (result.failure === null) continue;
       print(`${way}: ${result.failure.message}`);
-      print(`replay: npm run simulate:upgrade -- --release ${commit} --seed ${seed} --seeds 1 --trace`);
+      print(`replay: npm run simulate -- upgrade --release ${commit} --seed ${seed} --seeds 1 --trace`);
     }
     print(`${commit}, ${way}: ${requests} requests, ${snapshots} snapshots, ${unapplied} unapplied entries`);
   }

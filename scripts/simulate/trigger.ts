@@ -1,14 +1,14 @@
-/** `npm run simulate:trigger`: times the cron triggers of fleets of rooms in virtual time, and prints their bills. */
+/** `npm run simulate -- trigger`: times the cron triggers of fleets of rooms in virtual time, and prints their bills. */
 
 import { parseArgs } from "node:util";
-import { provideWorkerdModules } from "../test/simulation/fuzz/workerd-modules.ts";
+import { provideWorkerdModules } from "../../test/simulation/fuzz/workerd-modules.ts";
 
 const { values } = parseArgs({ options: { rooms: { type: "string", default: "100,10000" } } });
 if (!/^[1-9]\d*(?:,[1-9]\d*)*$/.test(values.rooms)) throw new Error("--rooms takes sizes of fleets, such as 100,10000");
 
 // Not before, because this module imports what only workerd has.
 provideWorkerdModules();
-const { playTriggers } = await import("../test/simulation/world/fleet/triggers.ts");
+const { playTriggers } = await import("../../test/simulation/world/fleet/triggers.ts");
 
 function printRow(name: string, ...cells: (string | number)[]): void {
   process.stdout.write(`${name.padEnd(20)}${cells.map((cell) => String(cell).padStart(12)).join("")}\n`);

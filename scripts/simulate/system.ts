@@ -1,10 +1,10 @@
-/** `npm run simulate:system`: runs the whole product with requests and faults until a promise to a client is broken. */
+/** `npm run simulate -- system`: runs the whole product with requests and faults until a promise to a client is broken. */
 
 import { parseArgs } from "node:util";
-import { provideWorkerdModules } from "../test/simulation/fuzz/workerd-modules.ts";
-import { useNextFormats } from "../test/harness/next-formats.ts";
+import { provideWorkerdModules } from "../../test/simulation/fuzz/workerd-modules.ts";
+import { useNextFormats } from "../../test/harness/next-formats.ts";
 
-const usage = `npm run simulate:system -- [--seed N] [--seeds N] [--minutes N] [--plot "STEP …"] [--trace]
+const usage = `npm run simulate -- system [--seed N] [--seeds N] [--minutes N] [--plot "STEP …"] [--trace]
   --seed     the first seed; default 1
   --seeds    the number of seeds
   --minutes  the maximum time; default 1 without --seeds
@@ -33,12 +33,12 @@ const { values } = parseArgs({
 if (values.next) useNextFormats();
 // Not before, because these modules import what only workerd has.
 provideWorkerdModules();
-const { playKnown, search } = await import("../test/simulation/system/search.ts");
+const { playKnown, search } = await import("../../test/simulation/system/search.ts");
 
 const print = (line: string): void => void process.stdout.write(`${line}\n`);
 if (values.help) print(usage);
 else if (values.mechanisms !== undefined) {
-  const { countBothWays, countedMechanisms } = await import("../test/simulation/system/mechanisms.ts");
+  const { countBothWays, countedMechanisms } = await import("../../test/simulation/system/mechanisms.ts");
   const only = values.mechanisms;
   for (const mechanism of countedMechanisms.filter(({ name }) => name.includes(only))) {
     const [present, removed] = await countBothWays(mechanism);

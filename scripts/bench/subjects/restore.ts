@@ -1,6 +1,6 @@
 /**
- * Measures `raftctl restore`. `npm run bench:restore -- [MB …]` prints its time and memory for files of these sizes, and
- * `npm run bench:restore -- --keys [COUNT …]` the time of restores from the bucket for groups of these sizes.
+ * Measures `raftctl restore`. `npm run bench -- restore [MB …]` prints its time and memory for files of these sizes, and
+ * `npm run bench -- restore --keys [COUNT …]` the time of restores from the bucket for groups of these sizes.
  */
 
 import { execFile } from "node:child_process";
@@ -10,12 +10,12 @@ import { writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { parseArgs, promisify } from "node:util";
-import { exportFormat, ExportWriter } from "../src/store/backup/format/export-writer.ts";
-import { encodeBase64 } from "../src/support/bytes/base64.ts";
-import { encodeText } from "../src/support/bytes/records.ts";
-import { connect } from "../src/client/index.ts";
-import { serverSeconds } from "./bench/processor-time.ts";
-import { startLocalCluster } from "../test/harness/local-cluster.ts";
+import { exportFormat, ExportWriter } from "../../../src/store/backup/format/export-writer.ts";
+import { encodeBase64 } from "../../../src/support/bytes/base64.ts";
+import { encodeText } from "../../../src/support/bytes/records.ts";
+import { connect } from "../../../src/client/index.ts";
+import { serverSeconds } from "../processor-time.ts";
+import { startLocalCluster } from "../../../test/harness/local-cluster.ts";
 
 const printPeak = 'data:text/javascript,process.on("exit", () => console.log(process.resourceUsage().maxRSS))';
 

@@ -1,15 +1,15 @@
-/** `npm run bench:free`: counts and times calls in a project of `raftctl init --free`, for the Free plan's daily quotas. */
+/** `npm run bench -- free`: counts and times calls in a project of `raftctl init --free`, for the Free plan's daily quotas. */
 
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
-import { presets } from "../src/tools/config/defaults.ts";
-import { wranglerToml } from "../src/tools/cli/init/wrangler-toml.ts";
-import type { Cost } from "../src/client/administration/admin-types.ts";
-import { startCluster, type TestCluster } from "../src/tools/local/testing.ts";
-import { serverSeconds } from "./bench/processor-time.ts";
-import { projectPath } from "../test/harness/deployment.ts";
+import { presets } from "../../../src/tools/config/defaults.ts";
+import { wranglerToml } from "../../../src/tools/cli/init/wrangler-toml.ts";
+import type { Cost } from "../../../src/client/administration/admin-types.ts";
+import { startCluster, type TestCluster } from "../../../src/tools/local/testing.ts";
+import { serverSeconds } from "../processor-time.ts";
+import { projectPath } from "../../../test/harness/deployment.ts";
 
 /** Both for requests to objects and for written rows. */
 const dailyQuota = 100_000;

@@ -1,7 +1,7 @@
-/** `npm run simulate:replicated`: runs generated replicated objects through faults until one differs from its model. */
+/** `npm run simulate -- replicated`: runs generated replicated objects through faults until one differs from its model. */
 
 import { parseArgs } from "node:util";
-import { provideWorkerdModules } from "../test/simulation/fuzz/workerd-modules.ts";
+import { provideWorkerdModules } from "../../test/simulation/fuzz/workerd-modules.ts";
 
 const { values } = parseArgs({
   options: {
@@ -16,8 +16,8 @@ const { values } = parseArgs({
 // Not before, because these modules import what only workerd has.
 provideWorkerdModules();
 const all = {
-  methods: await import("../test/classes/simulation/run.ts"),
-  waiting: await import("../test/classes/simulation/waiting/run.ts"),
+  methods: await import("../../test/classes/simulation/run.ts"),
+  waiting: await import("../../test/classes/simulation/waiting/run.ts"),
 };
 const kinds = Object.entries(all).filter(([kind]) => kind === (values.only ?? kind));
 if (kinds.length === 0) throw new Error(`--only takes ${Object.keys(all).join(" or ")}`);
@@ -38,7 +38,7 @@ for (let seed = first; seed <= last && performance.now() < untilMs && process.ex
     calls += result.calls;
     if (result.failure === null) continue;
     print(
-      `${result.failure.stack ?? result.failure.message}\nreplay: npm run simulate:replicated -- --only ${kind} --seed ${seed} --trace`,
+      `${result.failure.stack ?? result.failure.message}\nreplay: npm run simulate -- replicated --only ${kind} --seed ${seed} --trace`,
     );
     process.exitCode = 1;
   }
