@@ -47,7 +47,7 @@ import { answerVisit, requireNamed, visitUrl } from "./transfer/former-object.ts
 import { elsewhereOf } from "./caller/elsewhere.ts";
 import { answerSources, sourcesUrl } from "./caller/move-source.ts";
 import { inOwnJurisdiction, displacement } from "../node/base/own-binding.ts";
-import { registrarOf } from "./transfer/registration.ts";
+import { registrarOf } from "./transfer/catalog-entry.ts";
 
 /**
  * The hosts that are constructing an instance at this moment, by the platform's context. The constructor of

@@ -11,7 +11,7 @@ import { checkedMembers, pathIn } from "../support/settings/env.ts";
 import type { MemberSpecification, NodeStatus } from "../node/protocol/calls.ts";
 import { recoveryConfirmation } from "../node/protocol/membership.ts";
 import { clientOf, namespaceOf } from "./client/binding-clients.ts";
-import { Registry } from "./backups/registry.ts";
+import { BackupCatalog } from "./backups/catalog.ts";
 import { workerEnv } from "../support/platform/worker-runtime.ts";
 import { isLocked } from "../support/platform/bucket-calls.ts";
 
@@ -105,14 +105,14 @@ export async function deleteUnlisted(target: Target, bucket: R2Bucket | undefine
   // A group from before `RAFT_JURISDICTION` shares its entry with the one inside, whose backups must not expire.
   const isOutside = target.env.RAFT_JURISDICTION === undefined && "RAFT_JURISDICTION" in workerEnv;
   if (bucket === undefined || isOutside) return;
-  const [registry, timeMs] = [Registry.of(bucket, namespaceOf(target)), Date.now()];
+  const [catalog, timeMs] = [BackupCatalog.of(bucket, namespaceOf(target)), Date.now()];
   try {
-    const known = await registry.entry(target.group);
-    if (known !== undefined) await registry.addDeletion(target.group, known, timeMs);
+    const known = await catalog.entry(target.group);
+    if (known !== undefined) await catalog.addDeletion(target.group, known, timeMs);
   } catch (error) {
     // If a bucket lock has refused the change, we store a failure, for which each cron trigger retries the object. The
-    // registry has logged any other error of the bucket.
-    if (isLocked(error)) await registry.addFailure(target.group, (error as Error).message).catch(() => undefined);
+    // catalog has logged any other error of the bucket.
+    if (isLocked(error)) await catalog.addFailure(target.group, (error as Error).message).catch(() => undefined);
   }
 }
 

@@ -11,7 +11,7 @@ import type { ApplicationHost } from "../node/node-object.ts";
 import { transferPath } from "../node/protocol/machine-exports.ts";
 import { awaitsImport } from "../node/protocol/membership.ts";
 import { earlyMessage } from "../node/protocol/stream.ts";
-import { BucketRegistrar } from "../node/registry/registrar.ts";
+import { BucketRegistrar } from "../node/catalog/registrar.ts";
 import { ObjectSources } from "../node/start/object-sources.ts";
 import { StartCheck } from "../node/start/start-check.ts";
 import { StartGate } from "../node/start/start-gate.ts";

@@ -126,7 +126,7 @@ export interface ClassConstructor {
   readonly setupOwnsTables: boolean;
 }
 
-/** What the registry and a backup need to know of an object. */
+/** What the catalog and a backup need to know of an object. */
 export interface BackupStatus {
   /** Null unless it is stored. */
   readonly name: string | null;

@@ -14,7 +14,7 @@ import type { ExportSource } from "../../group/backups/export-source.ts";
 import { restoreObject, type ObjectRestoreChoice } from "../transfer/restore.ts";
 import type { Target } from "../../group/base/target.ts";
 import { sendResidence } from "../transfer/page-calls.ts";
-import { bucketOf, readBackupStatus } from "../transfer/registration.ts";
+import { bucketOf, readBackupStatus } from "../transfer/catalog-entry.ts";
 import { type CommonAdmin, commonAdminOf, deleteUnlisted, type UsingTarget } from "../../group/admin.ts";
 import type { WorkListOptions, WorkPage, WorkSelection } from "../../node/protocol/work.ts";
 import { listWork, steerWork } from "../effects/work-calls.ts";

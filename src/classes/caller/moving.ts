@@ -17,7 +17,7 @@ import { movingBack } from "../base/move-back.ts";
 import { forgetName, nameById, requireName } from "../calls/id-index.ts";
 import { real } from "../sandbox/deferred-calls.ts";
 import { requireNoFormerData } from "../transfer/former-object.ts";
-import { readBackupStatus } from "../transfer/registration.ts";
+import { readBackupStatus } from "../transfer/catalog-entry.ts";
 import { type Absence, absenceIn, notHere } from "../transfer/residence.ts";
 
 export interface MoveOptions {

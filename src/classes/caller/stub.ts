@@ -54,7 +54,7 @@ import { WrappedFetch } from "./wrapped-fetch.ts";
 import { fetchMethod } from "../codec/http.ts";
 import { claimIn, lostReference } from "../codec/claim.ts";
 import { finalResult } from "../calls/collect.ts";
-import { offerName } from "../transfer/registration.ts";
+import { offerName } from "../transfer/catalog-entry.ts";
 
 export interface ReplicaConnections {
   /** Operates the object as a whole. The name is one that the methods of a class are unlikely to have. */

@@ -22,7 +22,7 @@ import { wakeMark } from "../effects/paused-work.ts";
 import type { Change } from "../tables/recorder.ts";
 import { decodeValue } from "../codec/values.ts";
 import { blankMark, bringsObject, isUse, occupancyOf } from "./occupancy.ts";
-import { noticePauseMs, verifyEveryMs } from "../../node/registry/registrar.ts";
+import { noticePauseMs, verifyEveryMs } from "../../node/catalog/registrar.ts";
 
 const marks = {
   /** The version of the tables at the start of the last backup. The next write deletes it. */

@@ -6,7 +6,7 @@ import { acceptAsEmpty } from "../../group/administration/acceptance.ts";
 import { bucketFailed } from "../../group/backups/bucket.ts";
 import { ApiError } from "../../group/base/errors.ts";
 import { defaultTimeoutMs } from "../../group/base/target.ts";
-import { writeAcceptance } from "../../node/registry/predecessors.ts";
+import { writeAcceptance } from "../../node/catalog/predecessors.ts";
 import { callerOf } from "../../store/http/auth/caller.ts";
 import { enterRequest, type RouteCall, timeoutMsOf } from "../../store/http/group-request.ts";
 import { Parameters, refuseParameter } from "../../store/http/parameters.ts";
@@ -33,8 +33,8 @@ async function accept({ c, known }: RouteCall): Promise<Response> {
   }
   const className = c.req.param("class") ?? "";
   if (isAll) {
-    const { registry } = await findClass(c.env, className);
-    await writeAcceptance(registry, { timeMs: Date.now(), jurisdiction: c.env.RAFT_JURISDICTION }).catch(bucketFailed);
+    const { catalog } = await findClass(c.env, className);
+    await writeAcceptance(catalog, { timeMs: Date.now(), jurisdiction: c.env.RAFT_JURISDICTION }).catch(bucketFailed);
     return jsonResponse(200, { class: className, group: null }, undefined);
   }
   const group = given ?? (await groupOf(name ?? ""));

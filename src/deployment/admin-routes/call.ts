@@ -15,7 +15,7 @@ import {
   isLibraryMethod,
   noSuchMethod,
 } from "../../classes/codec/call-codec.ts";
-import { readBackupStatus } from "../../classes/transfer/registration.ts";
+import { readBackupStatus } from "../../classes/transfer/catalog-entry.ts";
 import { halfRestoredText } from "../../classes/transfer/table-import.ts";
 import { ApiError, returning, withPeriod } from "../../group/base/errors.ts";
 import type { Target } from "../../group/base/target.ts";

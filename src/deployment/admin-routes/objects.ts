@@ -2,7 +2,7 @@
  * `/v1/objects`: the objects of replicated classes, the groups of state machines, and their backups.
  *
  * A class is named by its binding, and an object by its name or by that of its Raft group, which can be a hash of the
- * name. A Worker can't list Durable Objects, so the lists come from the class's registry. An object is "left behind" if
+ * name. A Worker can't list Durable Objects, so the lists come from the class's catalog. An object is "left behind" if
  * an earlier deployment has it, and this one has not restored its latest state.
  */
 
@@ -23,7 +23,7 @@ import { findUnheardPeers } from "../health/unheard-peers.ts";
 import { maxStatusMs } from "../../group/administration/node-status.ts";
 import type { ObjectClass } from "../lookup/classes.ts";
 import { leftBehind } from "../health/predecessors.ts";
-import { maxPrefixLength, type ObjectBackup } from "../../node/registry/entries.ts";
+import { maxPrefixLength, type ObjectBackup } from "../../node/catalog/entries.ts";
 import { defaultTimeoutMs, type Target, within } from "../../group/base/target.ts";
 import { getStream } from "../../group/backups/export-bucket.ts";
 import { applicationClasses, runsStore } from "../lookup/bindings.ts";
@@ -85,7 +85,7 @@ async function objectOf(
   const [found, timeoutMs] = [await classOf(call), timeoutMsOf(parameters) ?? backupTimeoutMs];
   const named = group ?? (await groupOf(name ?? ""));
   // Health shows an object by its hash if its name is not an identifier. An object that has this very name comes first.
-  const isHash = name !== undefined && isHashedName(name) && (await found.registry.entry(named)) === undefined;
+  const isHash = name !== undefined && isHashedName(name) && (await found.catalog.entry(named)) === undefined;
   const target = classTarget(found.env, isHash ? name : named, timeoutMs, keepAliveOf(call.c));
   return { found, target, object: await findObject(found, target, isHash ? undefined : name) };
 }
@@ -120,13 +120,13 @@ async function leftBehindJson(found: ObjectClass): Promise<object> {
   return { count: all.length, objects };
 }
 
-async function lastRunJson({ registry }: ObjectClass): Promise<object | null> {
-  const run = await registry.lastRun();
+async function lastRunJson({ catalog }: ObjectClass): Promise<object | null> {
+  const run = await catalog.lastRun();
   if (run === undefined) return null;
-  const [failures, notices] = await Promise.all([registry.failures(maxCounted), registry.notices(maxCounted)]);
+  const [failures, notices] = await Promise.all([catalog.failures(maxCounted), catalog.notices(maxCounted)]);
   const [failed, waiting] = [failures, notices].map((all) => new Set(all.map(({ group }) => group)).size);
   const shown = failures.slice(-maxShownFailures).map(async ({ group, reason }) => {
-    return { name: plainGroupOf(group) ?? (await registry.entry(group))?.name ?? null, group, reason };
+    return { name: plainGroupOf(group) ?? (await catalog.entry(group))?.name ?? null, group, reason };
   });
   const time = new Date(run.timeMs).toISOString();
   return { time, saved: run.saved, failed, waiting, failures: await Promise.all(shown) };
@@ -155,7 +155,7 @@ async function show(call: RouteCall): Promise<Response> {
     : await reportAfterMigration(clientOf(target), target).catch(ignoring("group_deleted"));
   const [read, failures, contacts] = await Promise.all([
     report?.newest && object.kind.status(within(target, 2 * maxStatusMs), "stale").catch(returning()),
-    found.registry.failures(1, object.group),
+    found.catalog.failures(1, object.group),
     report && findUnheardPeers(clientOf(target), target, report),
   ]);
   const backupStatus = read instanceof ApiError ? undefined : read;
@@ -210,7 +210,7 @@ async function restore(call: RouteCall): Promise<Response> {
   const isDryRun = parameters.firmFlag("dry_run");
   const { found, target, object } = await objectOf(call, parameters);
   const chosen = await chooseBackup(found, object, { id, timeMs });
-  const unrestored = chosen.registry === found.registry.id ? await unrestoredJson(found, object) : null;
+  const unrestored = chosen.registry === found.catalog.id ? await unrestoredJson(found, object) : null;
   if ((ifAbsent || ifBehind) && !(await isBehind(found, target, object, chosen, !ifAbsent))) {
     throw new ApiError("precondition_failed", "This object does not await a restore.", { facts: { unrestored } });
   }
@@ -236,7 +236,7 @@ async function dump(call: RouteCall): Promise<Response> {
   const choice = backupChoiceOf(parameters);
   const { found, object } = await objectOf(call, parameters);
   const backup = await chooseBackup(found, object, choice);
-  const parts = exportParts(() => getStream(found.registry.bucket, found.registry.backupKey(object.group, backup)));
+  const parts = exportParts(() => getStream(found.catalog.bucket, found.catalog.backupKey(object.group, backup)));
   const title = `Dump of ${found.name}/${object.name ?? object.group}, backup of ${new Date(backup.timeMs).toISOString()}`;
   return await dumpResponse(call.c.req.raw, title, parts);
 }
@@ -255,5 +255,5 @@ function entryJson(found: ObjectClass, { name, group, state, lastBackup }: Liste
 
 function backupJson(found: ObjectClass, { id, timeMs, bytes, reason, registry }: ObjectBackup): object {
   const time = new Date(timeMs).toISOString();
-  return { id, time, size_bytes: bytes, reason, other_deployment: registry !== found.registry.id };
+  return { id, time, size_bytes: bytes, reason, other_deployment: registry !== found.catalog.id };
 }

@@ -8,7 +8,7 @@ import { isLocked } from "../../support/platform/bucket-calls.ts";
 import { ApiError, returning } from "../../group/base/errors.ts";
 import { boundClasses, hasObjects, type ObjectClass } from "../lookup/classes.ts";
 import { leftBehind } from "./predecessors.ts";
-import { objectsFolder } from "../../node/registry/entries.ts";
+import { objectsFolder } from "../../node/catalog/entries.ts";
 import { maxBackupAgeMs } from "./backup-age.ts";
 import { type Finding, finding } from "./findings.ts";
 
@@ -57,13 +57,13 @@ function unmatched(text: string): Finding {
 }
 
 async function findingsOf(one: ObjectClass, isNamed: boolean): Promise<readonly Finding[]> {
-  const { name, registry } = one;
+  const { name, catalog } = one;
   const [isUsed, left, all, [oldest], loss] = await Promise.all([
     hasObjects(one),
     leftBehind(one),
-    registry.failures(maxCounted),
-    registry.notices(1),
-    registry.loss(),
+    catalog.failures(maxCounted),
+    catalog.notices(1),
+    catalog.loss(),
   ]);
   const found: Finding[] = [];
   const missing = left.filter(({ reason }) => reason === "missing").length;
@@ -84,7 +84,7 @@ async function findingsOf(one: ObjectClass, isNamed: boolean): Promise<readonly 
   const hasLock = failures.length < all.length;
   if (hasLock) {
     const text = `A bucket lock keeps the list of the objects of ${name} from being updated, so each trigger visits all that have changed since.`;
-    const advice = `Below ${objectsFolder}, lock only the prefix ${objectsFolder}${registry.id}/backups/.`;
+    const advice = `Below ${objectsFolder}, lock only the prefix ${objectsFolder}${catalog.id}/backups/.`;
     found.push(finding("backup_failed", [], text, advice));
   }
   if (failures.length > 0) {

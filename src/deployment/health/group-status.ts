@@ -56,10 +56,10 @@ export function backupFailed(reason: string): Finding {
   return finding("backup_failed", [], `The last backup failed: ${reason}`, "Back the object up again.");
 }
 
-/** Begins to read the bucket's registry. An operator needs the status most in an outage, so the bucket can't hold it up. */
+/** Begins to read the backup catalog. An operator needs the status most in an outage, so the bucket can't hold it up. */
 function boundExtras(env: Env, { name, target }: NamedGroup): (report: GroupReport) => Promise<Extras> {
   const found = boundClasses(env).find((one) => name.startsWith(`${one.name}/`));
-  const reads = found && Promise.all([found.registry.entry(target.group), found.registry.failures(1, target.group)]);
+  const reads = found && Promise.all([found.catalog.entry(target.group), found.catalog.failures(1, target.group)]);
   const registered = awaitUpTo(Promise.resolve(reads?.catch(() => undefined)), maxStatusMs);
   return async (report) => {
     const [entry, failures = []] = (await registered) ?? [];

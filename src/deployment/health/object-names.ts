@@ -6,7 +6,7 @@
 
 import { isHashedName } from "../../classes/calls/object-names.ts";
 import { classTarget } from "../../classes/calls/deployment.ts";
-import { readBackupStatus } from "../../classes/transfer/registration.ts";
+import { readBackupStatus } from "../../classes/transfer/catalog-entry.ts";
 import { maxStatusMs } from "../../group/administration/node-status.ts";
 import { ApiError, returning } from "../../group/base/errors.ts";
 import { askMonitor } from "../../group/base/monitor.ts";

@@ -72,7 +72,7 @@ export async function plannedClasses(env: Env): Promise<readonly ObjectClass[]> 
   const bound = classes
     ? boundClasses(env).filter(({ name }) => classes.includes(name))
     : await applicationClasses(env);
-  return bound.filter((one, at) => bound.findIndex(({ registry }) => registry.id === one.registry.id) === at);
+  return bound.filter((one, at) => bound.findIndex(({ catalog }) => catalog.id === one.catalog.id) === at);
 }
 
 export async function replicatedBindings(env: Env): Promise<ReplicatedBindings> {
@@ -80,7 +80,7 @@ export async function replicatedBindings(env: Env): Promise<ReplicatedBindings> 
   const bound = others.map(([name, binding]) => ({ name, env: { ...env, RAFT_NODE: binding } }));
   const [isStore, proofs] = await Promise.all([runsStore(env), proofsOf(env, bound)]);
   const own = hasStore(env) && !isStore ? [{ name: "RAFT_NODE", env }] : [];
-  // Two bindings of one class have one registry.
+  // Two bindings of one class have one catalog.
   const ids = bound.map((one, at) => (proofs[at] === true ? registryIdOf(one.env) : undefined));
   const known = [...own, ...bound.filter((_, at) => ids[at] !== undefined && ids.indexOf(ids[at]) === at)];
   return {

@@ -1,7 +1,7 @@
 /** What the backups in the bucket ask of a replicated class, and of a user's state machine. */
 
 import type { Target } from "../../group/base/target.ts";
-import type { ObjectEntry } from "../../node/registry/entries.ts";
+import type { ObjectEntry } from "../../node/catalog/entries.ts";
 import type { NoticeKey } from "../../node/protocol/machine-exports.ts";
 import type { BackupStatus } from "../../classes/base/replicated-class.ts";
 import type { ObjectRestoreChoice } from "../../classes/transfer/restore.ts";
@@ -13,7 +13,7 @@ export type Cover = (notice: NoticeKey) => void;
 
 /** Each method throws `group_deleted` for a deleted group, except for `restore`. */
 export interface BackupKind {
-  /** What the kind's entries in the registry have beside the usual fields. */
+  /** What the kind's entries in the catalog have beside the usual fields. */
   readonly marks: Pick<ObjectEntry, "isMachine">;
   /** A stale read does not wake an idle group. */
   status(target: Target, consistency?: "linearizable" | "stale"): Promise<BackupStatus>;

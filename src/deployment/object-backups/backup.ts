@@ -1,7 +1,7 @@
 /**
  * Backs up one replicated object, or one group of a state machine, which counts as an object here.
  *
- * A backup streams an export of the object into the R2 bucket, and updates the object's entry in the registry.
+ * A backup streams an export of the object into the R2 bucket, and updates the object's entry in the catalog.
  *
  * A backup deletes the notices that it covers. If it fails, it stores a "failure" in their place, which the next
  * trigger treats like a notice. A "lock" is R2's bucket lock, which allows new keys but refuses to overwrite or delete
@@ -13,8 +13,8 @@ import { readHorizonMs } from "../../group/backups/horizon.ts";
 import { deleteUnlocked } from "../../group/backups/bucket.ts";
 import { ignoringLock, isLocked } from "../../support/platform/bucket-calls.ts";
 import { ignoring } from "../../group/base/errors.ts";
-import type { Registry } from "../../group/backups/registry.ts";
-import type { Notice, ObjectBackup } from "../../node/registry/entries.ts";
+import type { BackupCatalog } from "../../group/backups/catalog.ts";
+import type { Notice, ObjectBackup } from "../../node/catalog/entries.ts";
 import type { Target } from "../../group/base/target.ts";
 import type { BackupStatus } from "../../classes/base/replicated-class.ts";
 import { thrownText } from "../../classes/base/thrown-text.ts";
@@ -25,7 +25,7 @@ import type { BackupKind, Cover } from "./backup-kind.ts";
 import { superseded } from "./expiry.ts";
 
 export interface BackupJob {
-  readonly registry: Registry;
+  readonly catalog: BackupCatalog;
   readonly kind: BackupKind;
   readonly target: Target;
   readonly reason: ObjectBackup["reason"];
@@ -49,14 +49,14 @@ interface Saved {
  * Returns the new backup, or null if the group has no object to back up. If the backup fails, it stores a failure in
  * place of the notices, and returns the error. If the failure can't be stored either, it throws, and the notices stay.
  *
- * Under a bucket lock the new file can be stored, but the registry's entry may not be overwritten, nor the notices
+ * Under a bucket lock the new file can be stored, but the catalog's entry may not be overwritten, nor the notices
  * deleted. The backup can still be restored, so it is returned, and a stored failure reports the lock.
  */
 export async function backUpObject(job: BackupJob): Promise<ObjectBackup | Error | null> {
-  const { registry, target, kind } = job;
+  const { catalog, target, kind } = job;
   const { group } = target;
   const done = job.notices.map(({ key }) => key);
-  const cover: Cover = ({ noticeMs, round }) => void done.push(registry.noticeOf(group, noticeMs, round).key);
+  const cover: Cover = ({ noticeMs, round }) => void done.push(catalog.noticeOf(group, noticeMs, round).key);
   let backup: ObjectBackup | null = null;
   try {
     const before = await kind.status(target).catch(ignoring("group_deleted"));
@@ -70,9 +70,9 @@ export async function backUpObject(job: BackupJob): Promise<ObjectBackup | Error
       backup = saved.lastBackup;
       await list(job, status, saved);
     } else if (status?.state !== "absent") {
-      await registry.register({ group, name: plainGroupOf(group), state: status?.state ?? "deleted", ...kind.marks });
+      await catalog.register({ group, name: plainGroupOf(group), state: status?.state ?? "deleted", ...kind.marks });
     }
-    await registry.delete(done);
+    await catalog.delete(done);
     return backup;
   } catch (error) {
     const failure = error instanceof Error ? error : new Error(thrownText(error));
@@ -80,11 +80,11 @@ export async function backUpObject(job: BackupJob): Promise<ObjectBackup | Error
     // that it covers.
     if (failure.message === otherExportText) return failure;
     if (isLocked(failure)) {
-      if (job.meetsLock !== true) await registry.addFailure(group, failure.message);
+      if (job.meetsLock !== true) await catalog.addFailure(group, failure.message);
       return backup ?? failure;
     }
-    await registry.addFailure(group, failure.message);
-    await registry.delete(done).catch(ignoringLock);
+    await catalog.addFailure(group, failure.message);
+    await catalog.delete(done).catch(ignoringLock);
     return failure;
   }
 }
@@ -94,33 +94,33 @@ export async function backUpObject(job: BackupJob): Promise<ObjectBackup | Error
  * trigger would store the same state again.
  */
 async function alreadyMade(
-  { registry, target, notices, meetsLock }: BackupJob,
+  { catalog, target, notices, meetsLock }: BackupJob,
   backupStatus: BackupStatus | undefined,
 ): Promise<ObjectBackup | undefined> {
   if (meetsLock !== true || backupStatus?.isChanged !== false) return undefined;
-  const [newest] = await registry.backups(target.group);
+  const [newest] = await catalog.backups(target.group);
   const asking = notices.filter((notice) => !("reason" in notice && isLocked(notice.reason)));
   return newest !== undefined && asking.every(({ timeMs }) => timeMs < newest.timeMs) ? newest : undefined;
 }
 
 async function save(job: BackupJob, status: BackupStatus, cover: Cover): Promise<Saved> {
-  const { registry, target, reason, kind } = job;
-  const begun = registry.newBackup(reason);
-  const file = { bucket: registry.bucket, key: registry.backupKey(target.group, begun) };
+  const { catalog, target, reason, kind } = job;
+  const begun = catalog.newBackup(reason);
+  const file = { bucket: catalog.bucket, key: catalog.backupKey(target.group, begun) };
   const { bytes, round } = await kind.store(target, status, file, cover);
   return { lastBackup: { ...begun, bytes }, round };
 }
 
 async function list(
-  { registry, target, reason, kind }: BackupJob,
+  { catalog, target, reason, kind }: BackupJob,
   { name, isWrapped }: BackupStatus,
   saved: Saved,
 ): Promise<void> {
   const id = isWrapped && name !== null && !isUnique(name) && { id: String(idOf(target.env.RAFT_NODE, name)) };
-  await registry.register({ group: target.group, name, ...id, state: "present", ...saved, ...kind.marks });
+  await catalog.register({ group: target.group, name, ...id, state: "present", ...saved, ...kind.marks });
   // This also serves a class that the plan leaves out, and that no trigger visits.
   if (reason !== "manual") return;
-  const horizonMs = await readHorizonMs(registry.bucket, registry.id, planInForce(target.env).keepDays);
-  const keys = superseded(await registry.filesOf(target.group), horizonMs).map(({ key }) => key);
-  await deleteUnlocked(registry.bucket, keys);
+  const horizonMs = await readHorizonMs(catalog.bucket, catalog.id, planInForce(target.env).keepDays);
+  const keys = superseded(await catalog.filesOf(target.group), horizonMs).map(({ key }) => key);
+  await deleteUnlocked(catalog.bucket, keys);
 }

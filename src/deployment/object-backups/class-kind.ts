@@ -10,7 +10,7 @@ import { decodeResult } from "../../classes/codec/call-codec.ts";
 import { encodeBackupBegin } from "../../classes/transfer/change-notices.ts";
 import { haveSamePages } from "../../classes/transfer/export-format.ts";
 import { exportStream } from "../../classes/transfer/export-stream.ts";
-import { offerName, readBackupStatus } from "../../classes/transfer/registration.ts";
+import { offerName, readBackupStatus } from "../../classes/transfer/catalog-entry.ts";
 import { restoreObject } from "../../classes/transfer/restore.ts";
 import type { BackupKind } from "./backup-kind.ts";
 

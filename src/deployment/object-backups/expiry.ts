@@ -1,6 +1,6 @@
 /** Decides which files of one object no state of the last `keepDays` needs (docs/internals/object-backups.md). */
 
-import type { ObjectFile } from "../../group/backups/registry.ts";
+import type { ObjectFile } from "../../group/backups/catalog.ts";
 
 /**
  * Returns the files that precede the last backup from before the horizon, which has the first state that must stay. A backup

@@ -1,9 +1,9 @@
 /**
  * Finds a class, its objects and their backups, without creating an object.
  *
- * Any command to a name would create that object, so these functions first read the class's registry.
+ * Any command to a name would create that object, so these functions first read the class's catalog.
  *
- * Several deployments can share a bucket, each with a registry of its own. The others are the class's "relatives", and
+ * Several deployments can share a bucket, each with a catalog of its own. The others are the class's "relatives", and
  * those that backed it up earlier are its "predecessors". Their objects are found too, so that an operator can restore
  * them here.
  */
@@ -18,9 +18,9 @@ import { askMonitor } from "../../group/base/monitor.ts";
 import type { ClassDescription } from "../../node/protocol/registry.ts";
 import { hasObjects, type ObjectClass, relativesOf } from "../lookup/classes.ts";
 import { earlierObjects } from "../health/predecessors.ts";
-import { Registry } from "../../group/backups/registry.ts";
-import type { ObjectBackup, ObjectEntry } from "../../node/registry/entries.ts";
-import { replacesEntry } from "../../node/registry/predecessors.ts";
+import { BackupCatalog } from "../../group/backups/catalog.ts";
+import type { ObjectBackup, ObjectEntry } from "../../node/catalog/entries.ts";
+import { replacesEntry } from "../../node/catalog/predecessors.ts";
 import { exportFormats } from "../../group/backups/export-frames.ts";
 import { type Target, within } from "../../group/base/target.ts";
 import type { Env } from "../../support/settings/env.ts";
@@ -36,7 +36,7 @@ export type ListedObject = Omit<ObjectEntry, "state"> & { readonly state: Object
 export interface FoundObject extends ListedObject {
   /** The object's backups from all deployments, the newest first. */
   readonly backups: readonly ObjectBackup[];
-  /** The ids of the registries of earlier deployments. */
+  /** The ids of the catalogs of earlier deployments. */
   readonly predecessors: readonly string[];
   readonly kind: BackupKind;
 }
@@ -72,7 +72,7 @@ export async function listObjects(
   prefix?: string,
   after?: string,
 ): Promise<{ readonly objects: readonly ListedObject[]; readonly next: string | null }> {
-  const merged = new Map<string, ListedObject>(await found.registry.entries(limit + 1, prefix, after));
+  const merged = new Map<string, ListedObject>(await found.catalog.entries(limit + 1, prefix, after));
   for (const { position, entry } of await earlierObjects(found, limit + 1, prefix, after)) {
     if (!merged.has(position)) merged.set(position, entry.state === "present" ? { ...entry, state: "absent" } : entry);
   }
@@ -96,24 +96,24 @@ function isListed({ group, name, state, lastBackup }: ListedObject): boolean {
 
 /** Throws `not_found` for an object that neither exists nor has a backup. */
 export async function findObject(found: ObjectClass, target: Target, givenName?: string): Promise<FoundObject> {
-  const [{ registry }, { group }] = [found, target];
-  const [entry, relatives] = await Promise.all([registry.entry(group), relativesOf(found)]);
-  const registries = [registry, ...relatives.map((one) => one.registry)];
-  const backups = (await Promise.all(registries.map((one) => one.backups(group))))
+  const [{ catalog }, { group }] = [found, target];
+  const [entry, relatives] = await Promise.all([catalog.entry(group), relativesOf(found)]);
+  const catalogs = [catalog, ...relatives.map((one) => one.catalog)];
+  const backups = (await Promise.all(catalogs.map((one) => one.backups(group))))
     .flat()
     .toSorted((one, other) => other.timeMs - one.timeMs);
   // An object may exist without having registered yet, so we ask it.
   const mayExist = entry === undefined && (backups.length > 0 || (await isReplicated(found)));
-  const kind = entry === undefined && mayExist ? await findKind(found, group, registries) : kindOf(entry);
+  const kind = entry === undefined && mayExist ? await findKind(found, group, catalogs) : kindOf(entry);
   const state = entry?.state ?? (mayExist ? await askState(kind, target) : "absent");
   if (state === "absent" && backups.length === 0) {
     throw new ApiError("not_found", `${found.name} has no such object, and no backup of one.`);
   }
   let name = givenName ?? plainGroupOf(group) ?? entry?.name ?? null;
-  for (const relative of relatives) name ??= (await relative.registry.entry(group))?.name ?? null;
-  const predecessors = relatives.filter(({ isEarlier }) => isEarlier).map((one) => one.registry.id);
+  for (const relative of relatives) name ??= (await relative.catalog.entry(group))?.name ?? null;
+  const predecessors = relatives.filter(({ isEarlier }) => isEarlier).map((one) => one.catalog.id);
   const lastBackup =
-    backups.find((one) => one.registry === registry.id) ?? backups.find((one) => predecessors.includes(one.registry));
+    backups.find((one) => one.registry === catalog.id) ?? backups.find((one) => predecessors.includes(one.registry));
   return { group, name, state, backups, predecessors, kind, ...(lastBackup && { lastBackup }) };
 }
 
@@ -125,17 +125,17 @@ export function kindOf(entry: ObjectEntry | undefined): BackupKind {
 export async function findKind(
   found: ObjectClass,
   group: string,
-  registries: readonly Registry[] = [found.registry],
+  catalogs: readonly BackupCatalog[] = [found.catalog],
 ): Promise<BackupKind> {
-  for (const registry of registries) {
-    const [first] = await registry.entries(1);
+  for (const catalog of catalogs) {
+    const [first] = await catalog.entries(1);
     // A list shows no kind if the metadata was dropped.
-    const entry = first && (await registry.entry(first[1].group));
+    const entry = first && (await catalog.entry(first[1].group));
     if (entry !== undefined) return kindOf(entry);
-    const [backup] = await registry.backups(group, 1);
+    const [backup] = await catalog.backups(group, 1);
     if (backup === undefined) continue;
     const start = await callBucket(async () => {
-      const file = await registry.bucket.get(registry.backupKey(group, backup), { range: { offset: 0, length: 1 } });
+      const file = await catalog.bucket.get(catalog.backupKey(group, backup), { range: { offset: 0, length: 1 } });
       return await file?.arrayBuffer();
     });
     if (start !== undefined) return new Uint8Array(start)[0] === exportFormats.machine ? machineKind : classKind;
@@ -156,12 +156,12 @@ async function askState(kind: BackupKind, target: Target): Promise<ListedObject[
 
 /** Whether the user has deleted the object in the earlier deployment that had it last. */
 export async function wasDeletedEarlier(
-  { registry }: ObjectClass,
+  { catalog }: ObjectClass,
   { group, predecessors }: FoundObject,
 ): Promise<boolean> {
   let newest: ObjectEntry | undefined;
   for (const id of predecessors) {
-    const entry = await new Registry(registry.bucket, id).entry(group);
+    const entry = await new BackupCatalog(catalog.bucket, id).entry(group);
     if (entry !== undefined && (newest === undefined || replacesEntry(entry, newest))) newest = entry;
   }
   return newest?.state === "deleted";
@@ -172,5 +172,5 @@ export async function unrestoredBackup(found: ObjectClass, object: FoundObject):
   const { group, state, backups, predecessors } = object;
   const last = backups.find((one) => predecessors.includes(one.registry) && one.reason !== "before_restore");
   if (last === undefined || state === "absent") return null;
-  return (await found.registry.hasInherited(group)) || (await wasDeletedEarlier(found, object)) ? null : last;
+  return (await found.catalog.hasInherited(group)) || (await wasDeletedEarlier(found, object)) ? null : last;
 }

@@ -11,8 +11,8 @@
 import { ignoringLock } from "../../support/platform/bucket-calls.ts";
 import { ApiError, ignoring } from "../../group/base/errors.ts";
 import { type ObjectClass, publishClass } from "../lookup/classes.ts";
-import { Registry } from "../../group/backups/registry.ts";
-import type { ObjectBackup } from "../../node/registry/entries.ts";
+import { BackupCatalog } from "../../group/backups/catalog.ts";
+import type { ObjectBackup } from "../../node/catalog/entries.ts";
 import type { Target } from "../../group/base/target.ts";
 import { leaveName } from "../../classes/calls/id-index.ts";
 import { getStream } from "../../group/backups/export-bucket.ts";
@@ -33,20 +33,20 @@ const maxFailures = 100;
  * backups from before a restore, or a retry would undo that restore.
  */
 export async function chooseBackup(
-  { registry }: ObjectClass,
+  { catalog }: ObjectClass,
   { group, backups, predecessors }: FoundObject,
   { id, timeMs = Infinity }: { readonly id?: string | undefined; readonly timeMs?: number | undefined },
 ): Promise<ObjectBackup> {
   if (id !== undefined) return backups.find((one) => one.id === id) ?? noBackup(" with this id");
   const early = backups.filter((one) => one.timeMs <= timeMs && one.reason !== "before_restore");
-  const own = early.find((one) => one.registry === registry.id);
+  const own = early.find((one) => one.registry === catalog.id);
   if (own !== undefined) return own;
   const inherited = early.filter((one) => predecessors.includes(one.registry));
   // Several predecessors may have a backup. If the object has moved from each to the next, all but the first have
   // inherited it, and the newest backup applies. If more than one has not, their objects are unrelated.
   let origins = 0;
   for (const earlier of new Set(inherited.map((one) => one.registry))) {
-    if (!(await new Registry(registry.bucket, earlier).hasInherited(group))) origins += 1;
+    if (!(await new BackupCatalog(catalog.bucket, earlier).hasInherited(group))) origins += 1;
   }
   if (origins > 1) {
     throw new ApiError(
@@ -63,7 +63,7 @@ function noBackup(which: string): never {
 
 /**
  * Whether a restore would bring data that the object is waiting for, and would not only undo its writes or its deletion.
- * It asks the nodes, because the registry outlives their loss.
+ * It asks the nodes, because the catalog outlives their loss.
  *
  * @param takesNewer whether a backup of a predecessor may replace data, as when a move repeats its restore
  */
@@ -74,13 +74,13 @@ export async function isBehind(
   backup: ObjectBackup,
   takesNewer: boolean,
 ): Promise<boolean> {
-  const isForeign = backup.registry !== found.registry.id;
+  const isForeign = backup.registry !== found.catalog.id;
   if (isForeign && (await wasDeletedEarlier(found, object))) return false;
   if (object.state === "absent") return true;
   const status = await object.kind.status(target).catch(ignoring("group_deleted"));
   if (status === undefined) return false;
   if (status.state !== "present" || status.isHalfRestored) return true;
-  return takesNewer && isForeign && !(await found.registry.hasInheritedFrom(object.group, backup));
+  return takesNewer && isForeign && !(await found.catalog.hasInheritedFrom(object.group, backup));
 }
 
 /** Returns null if the object has no data here. */
@@ -90,10 +90,10 @@ export async function backUpNow(
   target: Target,
   reason: ObjectBackup["reason"],
 ): Promise<ObjectBackup | null> {
-  const { registry } = found;
+  const { catalog } = found;
   await publishClass(found);
-  const notices = await registry.failures(maxFailures, target.group);
-  const outcome = await backUpObject({ registry, kind, target, reason, notices });
+  const notices = await catalog.failures(maxFailures, target.group);
+  const outcome = await backUpObject({ catalog, kind, target, reason, notices });
   if (!(outcome instanceof Error)) return outcome;
   const code = outcome instanceof ApiError ? outcome.code : "unavailable";
   const cause = (door: Advice): string =>
@@ -109,7 +109,7 @@ export async function restoreBackup(
   backup: ObjectBackup,
   { effects }: ObjectRestoreChoice,
 ): Promise<ObjectBackup | null> {
-  const [{ registry }, { name, group, state, kind }] = [found, object];
+  const [{ catalog }, { name, group, state, kind }] = [found, object];
   const backupStatus = state === "absent" ? undefined : await kind.status(target).catch(ignoring("group_deleted"));
   if (backupStatus?.state === "moved") {
     throw new ApiError("invalid_parameter", "This object's data is in its plain class. Move it here before a restore.");
@@ -119,10 +119,10 @@ export async function restoreBackup(
     saved = await saveForUndo(found, target, object, backup);
   };
   await kind.restore(target, opening(found, group, backup), { effects, name, save });
-  if (backup.registry !== registry.id) await inherit(found, target, object, backup);
+  if (backup.registry !== catalog.id) await inherit(found, target, object, backup);
   else if (state === "deleted") {
     // The object's own notice can fail. While the entry says `deleted`, the loss of its nodes would let its backups expire.
-    await registry.register({ group, name, state: "present", ...kind.marks }).catch(ignoringLock);
+    await catalog.register({ group, name, state: "present", ...kind.marks }).catch(ignoringLock);
   }
   await forgetRefusedBackups(found, group).catch(ignoring("unavailable"));
   return saved;
@@ -141,8 +141,8 @@ export function savedEarlier(
   return first?.id === saved?.id || restored.reason === "before_restore" ? undefined : first;
 }
 
-function opening({ registry }: ObjectClass, group: string, backup: ObjectBackup): OpenBackup {
-  return () => getStream(registry.bucket, registry.backupKey(group, backup));
+function opening({ catalog }: ObjectClass, group: string, backup: ObjectBackup): OpenBackup {
+  return () => getStream(catalog.bucket, catalog.backupKey(group, backup));
 }
 
 async function saveForUndo(
@@ -153,7 +153,7 @@ async function saveForUndo(
 ): Promise<ObjectBackup | null> {
   const { state, isHalfRestored } = await kind.status(target);
   if (state === "absent") return null;
-  const later = backups.filter((one) => one.registry === found.registry.id && one.timeMs > backup.timeMs);
+  const later = backups.filter((one) => one.registry === found.catalog.id && one.timeMs > backup.timeMs);
   // A half restored object can't be backed up, so the backup of the first attempt is still the newest.
   if (isHalfRestored) return later[0]?.reason === "before_restore" ? later[0] : null;
   const first = later.find(({ reason }) => reason === "before_restore");
@@ -168,27 +168,27 @@ async function saveForUndo(
  * name to the index of ids, because programs may have stored those ids, and that index has no backup.
  */
 async function inherit(
-  { registry }: ObjectClass,
+  { catalog }: ObjectClass,
   target: Target,
   { name, group, predecessors, kind }: FoundObject,
   backup: ObjectBackup,
 ): Promise<void> {
   for (const earlier of predecessors) {
-    const { id } = (await new Registry(registry.bucket, earlier).entry(group)) ?? {};
+    const { id } = (await new BackupCatalog(catalog.bucket, earlier).entry(group)) ?? {};
     if (id !== undefined && name !== null) await leaveName({ ...target, group: id }, name);
   }
   // A list merges the entries of deployments by their names, and the object may have registered with only the hash of its own.
-  await registry.register({ group, name, state: "present", ...kind.marks }).catch(ignoringLock);
-  await registry.putInherited(group, backup).catch(ignoringLock);
+  await catalog.register({ group, name, state: "present", ...kind.marks }).catch(ignoringLock);
+  await catalog.putInherited(group, backup).catch(ignoringLock);
 }
 
 /**
  * Deletes the failures of backups that met the object while it was half restored. They need no retry, because the last
  * write of the restore asks for a new backup anyway.
  */
-async function forgetRefusedBackups({ registry }: ObjectClass, group: string): Promise<void> {
-  const failures = await registry.failures(maxFailures, group);
-  await registry.delete(
+async function forgetRefusedBackups({ catalog }: ObjectClass, group: string): Promise<void> {
+  const failures = await catalog.failures(maxFailures, group);
+  await catalog.delete(
     failures
       .filter(({ reason }) => reason === halfRestoredText || reason.endsWith(unrestoredText))
       .map(({ key }) => key),

@@ -10,12 +10,12 @@
 import { backupTimeoutMs } from "../../store/backup/archive/schedule.ts";
 import { planInForce } from "../../group/backups/backup-plan.ts";
 import { dayMs, readHorizonMs } from "../../group/backups/horizon.ts";
-import type { TourState } from "../../group/backups/registry.ts";
+import type { TourState } from "../../group/backups/catalog.ts";
 import { isLocked } from "../../support/platform/bucket-calls.ts";
 import { missingForObjects } from "../health/class-findings.ts";
 import { plannedClasses } from "../lookup/bindings.ts";
 import { boundClasses, type ObjectClass, publishClass } from "../lookup/classes.ts";
-import type { Notice } from "../../node/registry/entries.ts";
+import type { Notice } from "../../node/catalog/entries.ts";
 import type { Env } from "../../support/settings/env.ts";
 import { thrownText } from "../../classes/base/thrown-text.ts";
 import { classTarget } from "../../classes/calls/deployment.ts";
@@ -170,12 +170,12 @@ class ClassRun {
 
   /** Returns false if an earlier trigger is still at work, or if the class may be a plain one. */
   async open(intactShare: number): Promise<boolean> {
-    const { registry } = this.found;
-    const last = await registry.lastRun();
+    const { catalog } = this.found;
+    const last = await catalog.lastRun();
     if (last?.hasEnded === false && Date.now() - last.timeMs < abandonedMs) return false;
     if (last?.tour === undefined && !(await isReplicated(this.found))) return false;
     this.tour = await this.dueTour(last?.tour);
-    const failures = await registry.failures(maxFailures);
+    const failures = await catalog.failures(maxFailures);
     this.retries = Map.groupBy(failures, ({ group }) => group);
     this.meetsLock = failures.some(({ reason }) => isLocked(reason));
     [this.checkedTo, this.publishedAs] = [last?.checkedTo, last?.publishedAs];
@@ -197,10 +197,10 @@ class ClassRun {
 
   /** Continues the tour for at most this time. */
   async goOnTour(durationMs: number): Promise<void> {
-    const { registry } = this.found;
+    const { catalog } = this.found;
     const endMs = Date.now() + durationMs;
     const hasTime = (): boolean => Date.now() < endMs;
-    const horizonMs = await readHorizonMs(registry.bucket, registry.id, this.keepDays);
+    const horizonMs = await readHorizonMs(catalog.bucket, catalog.id, this.keepDays);
     const backUp = async (group: string): Promise<void> => {
       if (this.visited.has(group)) return;
       await (this.publishing ??= this.publish());
@@ -220,7 +220,7 @@ class ClassRun {
     const everyMs = last?.hasGaps === true ? 0 : Math.min(tourEveryMs, (this.keepDays * dayMs) / 2);
     if (last !== undefined && (last.position !== null || Date.now() - last.startMs < everyMs)) return last;
     const isFirst = last === undefined;
-    const adopts = isFirst || last.isFirst || last.hasGaps || (await this.found.registry.loss()) !== undefined;
+    const adopts = isFirst || last.isFirst || last.hasGaps || (await this.found.catalog.loss()) !== undefined;
     return { startMs: Date.now(), position: { list: "files", after: "" }, adopts, isFirst, hasGaps: false };
   }
 
@@ -230,9 +230,9 @@ class ClassRun {
     const notices = [changed, retries].flatMap((queue) => queue.get(group) ?? []);
     for (const queue of [changed, retries]) queue.delete(group);
     const target = classTarget(found.env, group, backupTimeoutMs);
-    const { registry } = found;
+    const { catalog } = found;
     const kind = this.kind ?? (await findKind(found, group));
-    const outcome = await backUpObject({ registry, kind, target, reason: "plan", notices, meetsLock, admit });
+    const outcome = await backUpObject({ catalog, kind, target, reason: "plan", notices, meetsLock, admit });
     if (!(outcome instanceof Error)) this.saved += outcome === null ? 0 : 1;
     else if (outcome.message !== otherExportText) {
       this.failed += 1;
@@ -244,7 +244,7 @@ class ClassRun {
   report(hasEnded: boolean): Promise<void> {
     this.reportedMs = Date.now();
     const { reportedMs: timeMs, saved, checkedTo, publishedAs, tour } = this;
-    return this.found.registry.putRun({ timeMs, saved, hasEnded, checkedTo, publishedAs, tour });
+    return this.found.catalog.putRun({ timeMs, saved, hasEnded, checkedTo, publishedAs, tour });
   }
 
   /**
@@ -253,15 +253,15 @@ class ClassRun {
    * entry of an idle object.
    */
   private async publish(): Promise<void> {
-    const { name, registry } = this.found;
-    if (!(await publishClass(this.found)) && this.publishedAs === name) await registry.addLoss();
+    const { name, catalog } = this.found;
+    if (!(await publishClass(this.found)) && this.publishedAs === name) await catalog.addLoss();
     this.publishedAs = name;
   }
 
   /** Adds the objects whose last backup is gone, although they sent no notice. The next trigger continues where this one stops. */
   private async findLost(intactShare: number): Promise<void> {
-    const { registry } = this.found;
-    const page = await registry.entries(pageEntries, "", this.checkedTo);
+    const { catalog } = this.found;
+    const page = await catalog.entries(pageEntries, "", this.checkedTo);
     // An entry has no name if the metadata was dropped, and then no kind either.
     const named = page.find(([, { name }]) => name !== null);
     this.kind = named && kindOf(named[1]);
@@ -273,14 +273,14 @@ class ClassRun {
       // A new object has no backup yet, and its notice may be on a later page.
       const mayBeNew = lastBackup === undefined && this.cursor !== undefined;
       if (state !== "present" || mayBeNew || this.changed.has(group) || this.retries.has(group)) continue;
-      if (await registry.hasLastBackup(entry)) intact += 1;
+      if (await catalog.hasLastBackup(entry)) intact += 1;
       else this.changed.set(group, []);
     }
     if (page.length < pageEntries) this.checkedTo = undefined;
   }
 
   private async load(): Promise<void> {
-    const page = await this.found.registry.notices(pageNotices, this.cursor);
+    const page = await this.found.catalog.notices(pageNotices, this.cursor);
     // A busy object sends its next notice during this run, and that is for the next trigger.
     const due = this.cursor === undefined ? page : page.filter(({ timeMs }) => timeMs <= this.startMs);
     this.changed = Map.groupBy(due, ({ group }) => group);

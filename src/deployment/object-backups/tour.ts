@@ -11,11 +11,11 @@
 import { askMonitor } from "../../group/base/monitor.ts";
 import { deleteUnlocked } from "../../group/backups/bucket.ts";
 import { dayMs } from "../../group/backups/horizon.ts";
-import type { ObjectFile, TourPosition } from "../../group/backups/registry.ts";
+import type { ObjectFile, TourPosition } from "../../group/backups/catalog.ts";
 import { returning } from "../../group/base/errors.ts";
 import type { Target } from "../../group/base/target.ts";
 import { clientOf } from "../../group/client/binding-clients.ts";
-import type { ObjectEntry } from "../../node/registry/entries.ts";
+import type { ObjectEntry } from "../../node/catalog/entries.ts";
 import { type RegisteredGroup, type RegistryReport, startSteps } from "../../node/protocol/registry.ts";
 import { classTarget } from "../../classes/calls/deployment.ts";
 import { dropName } from "../../classes/calls/id-index.ts";
@@ -62,8 +62,8 @@ export class Tour {
   }
 
   private async throughFiles(after: string): Promise<string | null> {
-    const { registry } = this.found;
-    const { byGroup, last } = await registry.files(after);
+    const { catalog } = this.found;
+    const { byGroup, last } = await catalog.files(after);
     const registered = await this.registeredAround([after, ...byGroup.keys()], last === null);
     const due: ObjectFile[] = [];
     const [newcomers, others] = [[] as string[], [] as string[]];
@@ -81,17 +81,17 @@ export class Tour {
       newcomers.push(...(registered ?? []).values().filter((one) => one > after && (end === null || one <= end)));
     }
     await this.each(newcomers, async (group) => {
-      if (!byGroup.has(group) && (await registry.backups(group, 1)).length === 0) await this.host.backUp(group);
+      if (!byGroup.has(group) && (await catalog.backups(group, 1)).length === 0) await this.host.backUp(group);
     });
     return last;
   }
 
   /** Finds the deleted objects without a record of that: those of release 0.10.0, and those that a backup has come across. */
   private async throughEntries(after: string): Promise<string | null> {
-    const { registry } = this.found;
-    const page = await registry.entries(maxCallKeys, "", after === "" ? undefined : after);
+    const { catalog } = this.found;
+    const page = await catalog.entries(maxCallKeys, "", after === "" ? undefined : after);
     const deleted = page.filter(([, { state, isExpiring }]) => state === "deleted" && isExpiring !== true);
-    await this.each(deleted, async ([, { group }]) => await this.confirmDeletion(group, await registry.filesOf(group)));
+    await this.each(deleted, async ([, { group }]) => await this.confirmDeletion(group, await catalog.filesOf(group)));
     return page[maxCallKeys - 1]?.[0] ?? null;
   }
 
@@ -111,22 +111,22 @@ export class Tour {
 
   /** Records the deletion of an object if its nodes confirm it. Returns whether the object exists. */
   private async confirmDeletion(group: string, files: readonly ObjectFile[]): Promise<boolean> {
-    const { registry } = this.found;
-    const [timeMs, entry] = [Date.now(), await registry.entry(group)];
+    const { catalog } = this.found;
+    const [timeMs, entry] = [Date.now(), await catalog.entry(group)];
     const state = await this.existence(group, entry);
     // The restore of a state machine can erase its nodes too, and may have ended before it created them again.
     const lastMs = files.at(-1)?.timeMs ?? 0;
     const mayBeRestoring =
       entry?.isMachine === true &&
       files.some((one) => one.reason === "before_restore" && one.timeMs > lastMs - restoreMs);
-    if (state === "deleted" && !mayBeRestoring) await registry.addDeletion(group, entry, timeMs).catch(ignoringLock);
+    if (state === "deleted" && !mayBeRestoring) await catalog.addDeletion(group, entry, timeMs).catch(ignoringLock);
     return state === "present";
   }
 
   /** Deletes the last backup of a deleted object, and with the last file its name. */
   private async purge(group: string, files: readonly ObjectFile[], deleted: readonly ObjectFile[]): Promise<void> {
-    const { registry } = this.found;
-    const entry = await registry.entry(group);
+    const { catalog } = this.found;
+    const entry = await catalog.entry(group);
     const state = await this.existence(group, entry ?? { state: "deleted" });
     if (state === "present") {
       // It was created again. If it has data, it first needs a backup of its own.
@@ -145,7 +145,7 @@ export class Tour {
 
   /** Removes an object's name from the library's records. Returns false if one of them is out of reach. */
   private async forget(group: string, entry: ObjectEntry | undefined, isGone: boolean): Promise<boolean> {
-    const { registry, env } = this.found;
+    const { catalog, env } = this.found;
     if (isGone && entry?.isMachine !== true && typeof entry?.name === "string") {
       const id = entry.id ?? String(idOf(env.RAFT_NODE, entry.name));
       if ((await dropName({ ...this.targetOf(group), group: id }).catch(returning())) instanceof Error) return false;
@@ -153,9 +153,9 @@ export class Tour {
     if (isGone && !(await this.report({ group, state: "deleted" }))) return false;
     // Without its entry, the object would count as left behind by an earlier deployment, and be restored from there.
     for (const relative of await relativesOf(this.found)) {
-      if (relative.isEarlier && (await relative.registry.entry(group))?.state === "present") return true;
+      if (relative.isEarlier && (await relative.catalog.entry(group))?.state === "present") return true;
     }
-    return await registry.forget(group, entry);
+    return await catalog.forget(group, entry);
   }
 
   /** Nodes that have lost their storage have also lost the deletion, which only the entry then shows. */
@@ -187,7 +187,7 @@ export class Tour {
   /** Returns false if a bucket lock has kept a file. */
   private delete(files: readonly ObjectFile[]): Promise<boolean> {
     const keys = files.toSorted((one, other) => one.timeMs - other.timeMs).map(({ key }) => key);
-    return deleteUnlocked(this.found.registry.bucket, keys);
+    return deleteUnlocked(this.found.catalog.bucket, keys);
   }
 
   private async each<Item>(items: readonly Item[], work: (item: Item) => Promise<unknown>): Promise<void> {

@@ -1,6 +1,6 @@
 /** Describes the routes for replicated objects, for the OpenAPI document. */
 
-import { backupReasons } from "../../node/registry/entries.ts";
+import { backupReasons } from "../../node/catalog/entries.ts";
 import { health } from "./cluster.ts";
 import {
   answer,

@@ -3,7 +3,7 @@
 import { internalPath } from "../../node/protocol/calls.ts";
 import { type ChangeRequest, isSettled } from "../../node/protocol/membership.ts";
 import { awaitUpTo } from "../../support/time/time.ts";
-import { Registry } from "../backups/registry.ts";
+import { BackupCatalog } from "../backups/catalog.ts";
 import type { Target } from "../base/target.ts";
 import { clientOf, namespaceOf } from "../client/binding-clients.ts";
 
@@ -17,7 +17,7 @@ export async function acceptAsEmpty(target: Target): Promise<void> {
     await cluster.administer(target, internalPath.members, change);
   }
   if (env.RAFT_BACKUPS === undefined) return;
-  const noted = Registry.of(env.RAFT_BACKUPS, namespaceOf(target))
+  const noted = BackupCatalog.of(env.RAFT_BACKUPS, namespaceOf(target))
     .putAccepted(group)
     .catch(() => undefined);
   await awaitUpTo(noted, bucketTimeoutMs);

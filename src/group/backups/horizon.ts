@@ -7,7 +7,7 @@
  */
 
 import { retryBucket, writeText } from "../../support/platform/bucket-calls.ts";
-import { stampOf } from "../../node/registry/entries.ts";
+import { stampOf } from "../../node/catalog/entries.ts";
 
 export const dayMs = 86_400_000;
 

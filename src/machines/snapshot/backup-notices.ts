@@ -6,7 +6,7 @@
  * A committed command is in the logs of a majority, so its notice survives the loss of the leader.
  */
 
-import { type BucketRegistrar, noticePauseMs, type Standing, verifyEveryMs } from "../../node/registry/registrar.ts";
+import { type BucketRegistrar, noticePauseMs, type Standing, verifyEveryMs } from "../../node/catalog/registrar.ts";
 import type { NoticeKey } from "../../node/protocol/machine-exports.ts";
 import type { Raft } from "../../raft/raft.ts";
 import { hasTable } from "../../support/sql/definitions.ts";

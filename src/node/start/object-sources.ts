@@ -1,5 +1,5 @@
 /**
- * Looks for the data of a replicated object or of a state machine's group: in the registries of the bucket, and outside
+ * Looks for the data of a replicated object or of a state machine's group: in the catalogs of the bucket, and outside
  * its jurisdiction.
  *
  * A new group reads its own entry, and one more for each earlier deployment. An isolate lists those deployments once.
@@ -8,8 +8,8 @@
 import { isNamespace } from "../../support/settings/env.ts";
 import { awaitOrThrow } from "../../support/time/time.ts";
 import { log } from "../metrics/log-lines.ts";
-import { type ObjectEntry, RegistryEntries, registryIdOf } from "../registry/entries.ts";
-import { type Acceptance, publishedIds, readAcceptance, replacesEntry } from "../registry/predecessors.ts";
+import { type ObjectEntry, CatalogEntries, catalogIdOf } from "../catalog/entries.ts";
+import { type Acceptance, publishedIds, readAcceptance, replacesEntry } from "../catalog/predecessors.ts";
 import { findOutside, type Visitor } from "./outside.ts";
 import { firstOf, type Obstacle, type Sources, silence } from "./start-check.ts";
 
@@ -17,7 +17,7 @@ import { firstOf, type Obstacle, type Sources, silence } from "./start-check.ts"
 const bucketTimeoutMs = 10_000;
 /** Until this deployment has published the class, another one can still become its predecessor. */
 const listedForMs = { unpublished: 60_000, published: 3_600_000 };
-/** The predecessors of each registry, by bucket. */
+/** The predecessors of each catalog, by bucket. */
 const listed = new WeakMap<R2Bucket, Map<string, { readonly ids: readonly string[]; readonly untilMs: number }>>();
 const noData = "has no data in this deployment, but";
 
@@ -66,7 +66,7 @@ export class ObjectSources implements Sources {
 
   private async readAcceptance(): Promise<Acceptance | undefined> {
     const { bucket } = this;
-    return bucket && (await this.call(() => readAcceptance(this.registry(bucket))));
+    return bucket && (await this.call(() => readAcceptance(this.catalog(bucket))));
   }
 
   private async findSaved(): Promise<Obstacle | null> {
@@ -87,16 +87,16 @@ export class ObjectSources implements Sources {
 
   /** Leaves out an entry that has no backup, because a command that was never committed can have caused it. */
   private async ownEntry(bucket: R2Bucket): Promise<ObjectEntry | undefined> {
-    const [registry, { group }] = [this.registry(bucket), this.visitor];
-    const entry = await this.call(() => registry.entry(group));
+    const [catalog, { group }] = [this.catalog(bucket), this.visitor];
+    const entry = await this.call(() => catalog.entry(group));
     if (entry?.state !== "present" || entry.lastBackup !== undefined) return entry;
     // A bucket lock can have kept the backup out of the entry.
-    const [lastBackup] = await this.call(() => registry.backups(group, 1));
+    const [lastBackup] = await this.call(() => catalog.backups(group, 1));
     return lastBackup && { ...entry, lastBackup };
   }
 
   private async earlierEntry(bucket: R2Bucket): Promise<ObjectEntry | undefined> {
-    const read = (id: string) => this.call(() => this.registry(bucket, id).entry(this.visitor.group));
+    const read = (id: string) => this.call(() => this.catalog(bucket, id).entry(this.visitor.group));
     let newest: ObjectEntry | undefined;
     for (const entry of await Promise.all((await this.predecessors(bucket)).map(read))) {
       if (entry !== undefined && (newest === undefined || replacesEntry(entry, newest))) newest = entry;
@@ -105,7 +105,7 @@ export class ObjectSources implements Sources {
   }
 
   private async predecessors(bucket: R2Bucket): Promise<readonly string[]> {
-    const [own, known] = [this.registry(bucket).id, listed.getOrInsertComputed(bucket, () => new Map())];
+    const [own, known] = [this.catalog(bucket).id, listed.getOrInsertComputed(bucket, () => new Map())];
     const last = known.get(own);
     if (last !== undefined && Date.now() < last.untilMs) return last.ids;
     const all = await this.call(() => publishedIds(bucket, this.binding));
@@ -115,8 +115,8 @@ export class ObjectSources implements Sources {
     return ids;
   }
 
-  private registry(bucket: R2Bucket, id = registryIdOf(this.visitor.env.RAFT_NODE)): RegistryEntries {
-    return new RegistryEntries(bucket, id, (error) => {
+  private catalog(bucket: R2Bucket, id = catalogIdOf(this.visitor.env.RAFT_NODE)): CatalogEntries {
+    return new CatalogEntries(bucket, id, (error) => {
       throw error;
     });
   }
@@ -133,7 +133,7 @@ export class ObjectSources implements Sources {
   /** The name under which the Worker binds the class. In a node's environment, `RAFT_NODE` is always that class too. */
   private get binding(): string {
     const { RAFT_NODE: nodes, ...others } = this.visitor.env;
-    const isOwn = (one: unknown): boolean => isNamespace(one) && registryIdOf(one) === registryIdOf(nodes);
+    const isOwn = (one: unknown): boolean => isNamespace(one) && catalogIdOf(one) === catalogIdOf(nodes);
     return Object.entries(others).find(([, one]) => isOwn(one))?.[0] ?? "RAFT_NODE";
   }
 

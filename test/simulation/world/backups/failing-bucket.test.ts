@@ -6,7 +6,7 @@
 import { describe, expect, test } from "vitest";
 import { otherBackupText } from "../../../../src/store/backup/archive/archive.ts";
 import type { GroupState } from "../../../../src/client/index.ts";
-import { Registry } from "../../../../src/group/backups/registry.ts";
+import { BackupCatalog } from "../../../../src/group/backups/catalog.ts";
 import { replicate } from "../../../../src/index.ts";
 import { FakeBucket, temporaryErrors } from "../../../store/backup/fake-bucket.ts";
 import { Random } from "../../core/random.ts";
@@ -352,18 +352,18 @@ describe("the objects of a class", () => {
       await world.say("1", "z");
       await world.backUp();
       // These stand for 249 idle objects with older backups.
-      const registry = new Registry(binding, fake.keys.find((key) => backupFile.test(key))!.split("/")[1]!);
+      const catalog = new BackupCatalog(binding, fake.keys.find((key) => backupFile.test(key))!.split("/")[1]!);
       for (let at = 0; at < 249; at += 1) {
-        const [group, lastBackup] = [`idle${at}`, { ...registry.newBackup("plan"), timeMs: at, bytes: 0 }];
-        await binding.put(registry.backupKey(group, lastBackup), "");
-        await registry.register({ group, name: group, state: "present", lastBackup });
+        const [group, lastBackup] = [`idle${at}`, { ...catalog.newBackup("plan"), timeMs: at, bytes: 0 }];
+        await binding.put(catalog.backupKey(group, lastBackup), "");
+        await catalog.register({ group, name: group, state: "present", lastBackup });
       }
       world.r2.exported();
       for (const notices of [0, 1000]) {
         fake.empty(/\/backups\/z\//);
         const exported = [];
         for (let trigger = 0; trigger < 3; trigger += 1) {
-          for (let at = 0; at < notices; at += 1) await registry.addNotice(registry.noticeOf("blank", at, 0));
+          for (let at = 0; at < notices; at += 1) await catalog.addNotice(catalog.noticeOf("blank", at, 0));
           exported.push(await world.backUp());
         }
         expect(exported).toEqual([[], [], ["z"]]);

@@ -1,8 +1,8 @@
-/** Tests the registry, the backups and the routes of replicated objects, in a Worker without a store. */
+/** Tests the catalog, the backups and the routes of replicated objects, in a Worker without a store. */
 
 import { hash } from "node:crypto";
 import { describe, expect, test, vi } from "vitest";
-import { Registry } from "../../../../src/group/backups/registry.ts";
+import { BackupCatalog } from "../../../../src/group/backups/catalog.ts";
 import { replicate, runBackups } from "../../../../src/index.ts";
 import { callLibrary } from "../../../../src/classes/caller/stub.ts";
 import { groupOf } from "../../../../src/classes/calls/object-names.ts";
@@ -543,9 +543,9 @@ test("a Worker without a store requires its token, and has no routes for keys", 
   }));
 
 test("an object that has registered with and without its name at once is listed once after its backup", async () => {
-  const registry = new Registry(fakeBucket(), "class");
+  const catalog = new BackupCatalog(fakeBucket(), "class");
   const object = { group: `sha256.${"a".repeat(56)}`, name: "team:5", state: "present" } as const;
-  await Promise.all([registry.register(object), registry.register({ ...object, name: null })]);
-  await registry.register({ ...object, lastBackup: { ...registry.newBackup("plan"), bytes: 1 } });
-  expect((await registry.entries(10)).map(([, { name }]) => name)).toEqual(["team:5"]);
+  await Promise.all([catalog.register(object), catalog.register({ ...object, name: null })]);
+  await catalog.register({ ...object, lastBackup: { ...catalog.newBackup("plan"), bytes: 1 } });
+  expect((await catalog.entries(10)).map(([, { name }]) => name)).toEqual(["team:5"]);
 });

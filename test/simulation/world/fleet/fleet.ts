@@ -2,7 +2,7 @@
 
 import assert from "node:assert/strict";
 import { hash } from "node:crypto";
-import { Registry } from "../../../../src/group/backups/registry.ts";
+import { BackupCatalog } from "../../../../src/group/backups/catalog.ts";
 import { replicas } from "../../../../src/index.ts";
 import { groupOf } from "../../../../src/classes/calls/object-names.ts";
 import { decodeValue } from "../../../../src/classes/codec/values.ts";
@@ -103,19 +103,19 @@ export class Fleet extends RoomsWorld {
   async backUp(version: Version): Promise<number> {
     for (let triggers = 1; ; triggers += 1) {
       await this.triggerIn(version);
-      if ((await this.withRegistry((registry) => registry.notices(1))).length === 0) return triggers;
+      if ((await this.withCatalog((catalog) => catalog.notices(1))).length === 0) return triggers;
       assert(triggers < 2 + this.rooms.length / 500, "the backups don't catch up");
     }
   }
 
-  /** Checks the newest backup of each room, and that the registry lists exactly these rooms. */
+  /** Checks the newest backup of each room, and that the catalog lists exactly these rooms. */
   async checkBackups(): Promise<void> {
-    const listed = await this.withRegistry((registry) => registry.entries(Infinity));
+    const listed = await this.withCatalog((catalog) => catalog.entries(Infinity));
     const entries = new Map(listed.map(([, entry]) => [entry.name, entry]));
-    assert.equal(listed.length, this.rooms.length, "the registry lists each room once");
+    assert.equal(listed.length, this.rooms.length, "the catalog lists each room once");
     await inLanes(this.rooms, async ({ id, group, ledger }) => {
       const backup = entries.get(id.name ?? String(id))?.lastBackup ?? assert.fail(`${group} has no backup`);
-      const stored = await this.withRegistry((registry) => this.bucket.get(registry.backupKey(group, backup)));
+      const stored = await this.withCatalog((catalog) => this.bucket.get(catalog.backupKey(group, backup)));
       ledger.check(await contentOfExport(new Uint8Array(await stored!.arrayBuffer())), "its backup");
     });
   }
@@ -137,8 +137,8 @@ export class Fleet extends RoomsWorld {
       .reduce((sum, name) => sum + this.object(name).requests, 0);
   }
 
-  withRegistry<Result>(work: (registry: Registry) => Promise<Result>): Promise<Result> {
-    return this.request("in", (env) => work(Registry.of(this.bucket, env.SAFE_ROOM as never)));
+  withCatalog<Result>(work: (catalog: BackupCatalog) => Promise<Result>): Promise<Result> {
+    return this.request("in", (env) => work(BackupCatalog.of(this.bucket, env.SAFE_ROOM as never)));
   }
 
   private async visit(room: Room, version: Version, restarts: boolean): Promise<void> {

@@ -7,7 +7,7 @@
 
 import assert from "node:assert/strict";
 import { replicas } from "../../../../src/index.ts";
-import { Registry } from "../../../../src/group/backups/registry.ts";
+import { BackupCatalog } from "../../../../src/group/backups/catalog.ts";
 import { askMonitor } from "../../../../src/group/base/monitor.ts";
 import { type RegistryReport, startSteps } from "../../../../src/node/protocol/registry.ts";
 import { scheduled } from "../../../../src/deployment/scheduled.ts";
@@ -79,15 +79,15 @@ export function playTriggers(count: number, onPhase: (phase: TriggerPhase) => vo
     };
     const isSaved = async (): Promise<boolean> => (await keysWith("/changed/")) === 0;
 
-    const eachResting = (some: readonly string[], work: (registry: Registry, group: string) => Promise<void>) =>
+    const eachResting = (some: readonly string[], work: (catalog: BackupCatalog, group: string) => Promise<void>) =>
       world.request("in", (env) => {
-        const registry = Registry.of(world.bucket, env.SAFE_ROOM);
-        return Promise.all(some.map((group) => work(registry, group)));
+        const catalog = BackupCatalog.of(world.bucket, env.SAFE_ROOM);
+        return Promise.all(some.map((group) => work(catalog, group)));
       });
-    const save = async (registry: Registry, group: string): Promise<void> => {
-      const lastBackup = { ...registry.newBackup("plan"), bytes: 0 };
-      await world.bucket.put(registry.backupKey(group, lastBackup), "");
-      await registry.register({ group, name: group, state: "present", lastBackup });
+    const save = async (catalog: BackupCatalog, group: string): Promise<void> => {
+      const lastBackup = { ...catalog.newBackup("plan"), bytes: 0 };
+      await world.bucket.put(catalog.backupKey(group, lastBackup), "");
+      await catalog.register({ group, name: group, state: "present", lastBackup });
     };
     const report = (reports: readonly RegistryReport[]): Promise<unknown> =>
       world.request("in", (env) => askMonitor({ ...env, RAFT_NODE: env.SAFE_ROOM }, { kind: "reports", reports }));
@@ -101,8 +101,8 @@ export function playTriggers(count: number, onPhase: (phase: TriggerPhase) => vo
     await inRooms(running.filter(written), "say");
     await inRooms(running.filter(deleted), "delete");
     await eachResting(resting.filter(written), save);
-    await eachResting(resting.filter(deleted), async (registry, group) => {
-      await registry.addDeletion(group, await registry.entry(group), Date.now());
+    await eachResting(resting.filter(deleted), async (catalog, group) => {
+      await catalog.addDeletion(group, await catalog.entry(group), Date.now());
     });
     await report(resting.filter(deleted).map((group) => ({ group, state: "deleted" })));
     await phase(`back up ${running.filter(written).length}`, isSaved);

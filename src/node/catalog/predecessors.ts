@@ -1,12 +1,12 @@
 /**
- * The keys by which deployments that share a bucket find each other's registries of a class.
+ * The keys by which deployments that share a bucket find each other's catalogs of a class.
  *
- * Each deployment publishes its registry under the name of the binding at its first backup. Those that did so earlier
+ * Each deployment publishes its catalog under the name of the binding at its first backup. Those that did so earlier
  * are its predecessors. An acceptance gives up their objects.
  */
 
 import { listKeys, retryBucket, writeText } from "../../support/platform/bucket-calls.ts";
-import { type ObjectEntry, objectsFolder, type RegistryEntries } from "./entries.ts";
+import { type ObjectEntry, objectsFolder, type CatalogEntries } from "./entries.ts";
 
 export const maxRelatives = 50;
 
@@ -21,7 +21,7 @@ export function publishedFolder(binding: string): string {
   return `${objectsFolder}classes/${binding}/`;
 }
 
-/** Returns the ids of the registries that were published for this binding, in the order of their first backups. */
+/** Returns the ids of the catalogs that were published for this binding, in the order of their first backups. */
 export async function publishedIds(bucket: R2Bucket, binding: string, limit = maxRelatives): Promise<string[]> {
   const keys = await listKeys(bucket, { prefix: publishedFolder(binding) }, limit);
   return [...new Set(keys.map(({ key }) => key.slice(key.lastIndexOf("/") + 1)))];
@@ -36,14 +36,14 @@ export function replacesEntry({ state, lastBackup }: ObjectEntry, former: Object
   return lastBackup.timeMs >= (former.lastBackup?.timeMs ?? 0);
 }
 
-export function readAcceptance({ bucket, id }: RegistryEntries): Promise<Acceptance | undefined> {
+export function readAcceptance({ bucket, id }: CatalogEntries): Promise<Acceptance | undefined> {
   return retryBucket(async () => await (await bucket.get(acceptanceKey(id)))?.json<Acceptance>());
 }
 
-export function writeAcceptance({ bucket, id }: RegistryEntries, acceptance: Acceptance): Promise<void> {
+export function writeAcceptance({ bucket, id }: CatalogEntries, acceptance: Acceptance): Promise<void> {
   return writeText(bucket, acceptanceKey(id), JSON.stringify(acceptance));
 }
 
-function acceptanceKey(registry: string): string {
-  return `${objectsFolder}${registry}/accepted`;
+function acceptanceKey(catalog: string): string {
+  return `${objectsFolder}${catalog}/accepted`;
 }

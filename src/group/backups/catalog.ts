@@ -1,4 +1,4 @@
-/** The registry of a class or a state machine as backups, restores and reports use it: with its lists, failures and runs. */
+/** The catalog of a class or a state machine as backups, restores and reports use it: with its lists, failures and runs. */
 
 import { bucketFailed, deleteUnlocked, listBucket, putText } from "./bucket.ts";
 import { ignoringLock, maxCallKeys } from "../../support/platform/bucket-calls.ts";
@@ -11,10 +11,10 @@ import {
   type ObjectBackup,
   type ObjectEntry,
   entryPositionOf,
-  RegistryEntries,
-  registryIdOf,
+  CatalogEntries,
+  catalogIdOf,
   stampOf,
-} from "../../node/registry/entries.ts";
+} from "../../node/catalog/entries.ts";
 
 export interface ChangeNotice extends Notice {
   readonly round: number;
@@ -76,9 +76,9 @@ const deletionForm = /^deleted-(\d{13})$/;
 const randomTag = (): string => crypto.randomUUID().slice(0, 8);
 
 /** Each method throws `unavailable` if the bucket fails. */
-export class Registry extends RegistryEntries {
-  static of(bucket: R2Bucket, namespace: DurableObjectNamespace): Registry {
-    return new Registry(bucket, registryIdOf(namespace));
+export class BackupCatalog extends CatalogEntries {
+  static of(bucket: R2Bucket, namespace: DurableObjectNamespace): BackupCatalog {
+    return new BackupCatalog(bucket, catalogIdOf(namespace));
   }
 
   constructor(bucket: R2Bucket, id: string) {

@@ -1,5 +1,5 @@
 /**
- * Makes a node's calls to the registry in the bucket (docs/internals/object-backups.md).
+ * Makes a node's calls to the catalog in the bucket (docs/internals/object-backups.md).
  *
  * A replicated object or a state machine registers there, and puts a notice at its first change after a backup, which asks
  * the next trigger for another one. Each kind decides by itself when such a call is due.
@@ -7,7 +7,7 @@
 
 import { withTimeout } from "../../support/time/time.ts";
 import { ignoringLock } from "../../support/platform/bucket-calls.ts";
-import { type ObjectEntry, RegistryEntries, registryIdOf } from "./entries.ts";
+import { type ObjectEntry, CatalogEntries, catalogIdOf } from "./entries.ts";
 import { log } from "../metrics/log-lines.ts";
 
 /** `round` and `noticeMs` make the key of the group's notice. The time is null until the bucket has that notice. */
@@ -31,27 +31,27 @@ const bucketTimeoutMs = 15_000;
 
 /** Each method returns false if it fails or times out. The log has the bucket's error, and the node retries. */
 export class BucketRegistrar {
-  private readonly open: () => RegistryEntries;
+  private readonly open: () => CatalogEntries;
   private readonly budget: { run(callee: string, call: () => Promise<void>): Promise<void> };
 
   constructor(bucket: R2Bucket, namespace: DurableObjectNamespace, budget: BucketRegistrar["budget"]) {
-    this.open = () => new RegistryEntries(bucket, registryIdOf(namespace), logged);
+    this.open = () => new CatalogEntries(bucket, catalogIdOf(namespace), logged);
     this.budget = budget;
   }
 
   /** Stores the entry and the notice. */
   notify(standing: Standing): Promise<boolean> {
-    return this.attempt((registry) => notify(registry, standing));
+    return this.attempt((catalog) => notify(catalog, standing));
   }
 
   /** Asks for a backup if the bucket has lost the entry, the notice or the last backup. */
   verify(standing: Standing): Promise<boolean> {
-    return this.attempt(async (registry) => {
-      if (!(await isCovered(registry, standing))) await notify(registry, standing);
+    return this.attempt(async (catalog) => {
+      if (!(await isCovered(catalog, standing))) await notify(catalog, standing);
     });
   }
 
-  private attempt(work: (registry: RegistryEntries) => Promise<void>): Promise<boolean> {
+  private attempt(work: (catalog: CatalogEntries) => Promise<void>): Promise<boolean> {
     const workUntil = (signal: AbortSignal): Promise<void> =>
       new Promise((resolve, reject) => {
         signal.addEventListener("abort", reject);
@@ -72,17 +72,17 @@ function logged(error: unknown): never {
 }
 
 /** If the entry of a saved group is missing, keys have been deleted from the bucket. The health report shows that loss. */
-async function notify(registry: RegistryEntries, { entry, round, noticeMs, wasSaved }: Standing): Promise<void> {
+async function notify(catalog: CatalogEntries, { entry, round, noticeMs, wasSaved }: Standing): Promise<void> {
   // A bucket lock can refuse to overwrite the entry. We ignore that here, because the backup that follows the notice
   // updates the entry too, and reports the lock.
-  const wasKnown = await registry.register(entry).catch(ignoringLock);
-  await registry.addNotice(registry.noticeOf(entry.group, noticeMs ?? Math.floor(Date.now()), round));
-  if (wasSaved && wasKnown === false) await registry.addLoss();
+  const wasKnown = await catalog.register(entry).catch(ignoringLock);
+  await catalog.addNotice(catalog.noticeOf(entry.group, noticeMs ?? Math.floor(Date.now()), round));
+  if (wasSaved && wasKnown === false) await catalog.addLoss();
 }
 
 /** Whether the bucket has the group's last backup, or the notice that leads to its next one. */
-async function isCovered(registry: RegistryEntries, { entry: { group }, noticeMs, round }: Standing): Promise<boolean> {
-  if (noticeMs !== null) return await registry.has(registry.noticeOf(group, noticeMs, round).key);
-  const entry = await registry.entry(group);
-  return entry !== undefined && (await registry.hasLastBackup(entry));
+async function isCovered(catalog: CatalogEntries, { entry: { group }, noticeMs, round }: Standing): Promise<boolean> {
+  if (noticeMs !== null) return await catalog.has(catalog.noticeOf(group, noticeMs, round).key);
+  const entry = await catalog.entry(group);
+  return entry !== undefined && (await catalog.hasLastBackup(entry));
 }

@@ -21,7 +21,7 @@ export interface ObjectBackup {
   readonly timeMs: number;
   readonly bytes: number;
   readonly reason: (typeof backupReasons)[number];
-  /** The id of the registry that has the backup. */
+  /** The id of the catalog that has the backup. The name of the field is stored. */
   readonly registry: string;
 }
 
@@ -76,22 +76,22 @@ export function entryPositionOf({ group, name }: ObjectEntry): string {
 }
 
 /**
- * Returns the id of the registry of a class in this deployment. It comes from the class's namespace, and each class of
+ * Returns the id of the catalog of a class in this deployment. It comes from the class's namespace, and each class of
  * each Worker has its own ids. So a copy of the Worker gets another folder, and a renamed binding does not.
  */
-export function registryIdOf(namespace: DurableObjectNamespace): string {
+export function catalogIdOf(namespace: DurableObjectNamespace): string {
   return namespace.idFromName("deployment").toString().slice(0, 16);
 }
 
-/** The part of a registry that a node reads and writes. */
-export class RegistryEntries {
+/** The part of a catalog that a node reads and writes. */
+export class CatalogEntries {
   readonly bucket: R2Bucket;
   readonly id: string;
   protected readonly folder: string;
   private readonly failed: (error: unknown) => never;
 
   /** @param failed gets each error of R2 that the retries have not overcome */
-  constructor(bucket: R2Bucket, id: string, failed: RegistryEntries["failed"]) {
+  constructor(bucket: R2Bucket, id: string, failed: CatalogEntries["failed"]) {
     this.bucket = bucket;
     this.id = id;
     this.folder = `${objectsFolder}${id}/`;

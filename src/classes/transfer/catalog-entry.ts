@@ -1,13 +1,13 @@
 /**
- * Keeps an object's entry in the registry of its class up to date.
+ * Keeps an object's entry in the catalog of its class up to date.
  *
  * A Worker can't list the objects of a class, so the cron trigger that makes backups would not know of them. The R2
- * bucket of the backups therefore has a "registry" for each class, with one entry for each object. An object also puts
+ * bucket of the backups therefore has a "catalog" for each class, with one entry for each object. An object also puts
  * a "notice" there at its first change after a backup. That is a key which asks the next trigger to back it up
  * (docs/internals/object-backups.md).
  */
 
-import { BucketRegistrar } from "../../node/registry/registrar.ts";
+import { BucketRegistrar } from "../../node/catalog/registrar.ts";
 import { callerOf } from "../../group/routing/transport/caller.ts";
 import type { Target } from "../../group/base/target.ts";
 import type { Env } from "../../support/settings/env.ts";
@@ -73,7 +73,7 @@ export async function readBackupStatus(
 }
 
 /**
- * Tells an object its name, so that the registry can list it. A name such as "user:1" can't be the name of a group, so
+ * Tells an object its name, so that the catalog can list it. A name such as "user:1" can't be the name of a group, so
  * the group has its hash instead, and a `Replicated` object that 0.9.0 or a restore has created can lack the name. So
  * after a call, each isolate checks once in the background whether the object has it, and otherwise sends it.
  */
