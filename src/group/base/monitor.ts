@@ -39,7 +39,7 @@ export function callMonitor<Result>(
   return withTimeout(timeoutMs, async (signal) => {
     const response = await post(env, call, signal, member);
     const text = await response.text();
-    // Only `MonitorStore` and `RegistryStore` write this response.
+    // Only `MonitorStore` and `HealthRegistry` write this response.
     return response.status === 200 ? (JSON.parse(text) as Result) : undefined;
   });
 }

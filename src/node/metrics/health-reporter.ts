@@ -29,7 +29,7 @@ const settledAfterMs = 10_000;
 /** Returns whether any group of the class has a fault, or undefined if the registry does not respond. */
 type Send = (report: RegistryReport) => Promise<unknown>;
 
-export class RegistryReporter {
+export class HealthReporter {
   private readonly send: Send;
   private readonly timers: Timers;
   private readonly gate: () => StartGate | null;

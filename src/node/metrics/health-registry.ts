@@ -29,7 +29,7 @@ const isFault = `(fault ->> 'code' != 'work_failing' OR ${hasStuckWork})`;
 const isUnconfirmed = `NOT ${isWarning} AND coalesce(fault ->> 'confirmedMs', 0) < ?1 - ${confirmedForMs}`;
 const oldestFirst = "fault ->> 'sinceMs', name";
 
-export class RegistryStore {
+export class HealthRegistry {
   private readonly sql: Sql;
   private readonly kind: GroupKind;
 
