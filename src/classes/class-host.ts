@@ -47,7 +47,7 @@ import { answerVisit, requireNamed, visitUrl } from "./transfer/former-object.ts
 import { elsewhereOf } from "./caller/elsewhere.ts";
 import { answerSources, sourcesUrl } from "./caller/move-source.ts";
 import { inOwnJurisdiction, displacement } from "../node/base/own-binding.ts";
-import { registrarOf } from "./transfer/catalog-entry.ts";
+import { notifierOf } from "./transfer/catalog-entry.ts";
 
 /**
  * The hosts that are constructing an instance at this moment, by the platform's context. The constructor of
@@ -429,7 +429,7 @@ export class ClassHost<Started extends Engine = Engine> {
       leads,
       storedBytes: () => storage.sql.databaseSize,
       elsewhere: elsewhereOf({ env, group: this.group, budget }, () => node.startsEmpty),
-      registrar: registrarOf(env, this.group, node),
+      notifier: notifierOf(env, this.group, node),
       methodOf: (name) => code.methodOf(name),
       migration: (from) => code.migration(from),
       earlierValues: () => storage.kv.list(),

@@ -11,7 +11,7 @@ import type { ApplicationHost } from "../node/node-object.ts";
 import { transferPath } from "../node/protocol/machine-exports.ts";
 import { awaitsImport } from "../node/protocol/membership.ts";
 import { earlyMessage } from "../node/protocol/stream.ts";
-import { BucketRegistrar } from "../node/catalog/registrar.ts";
+import { CatalogNotifier } from "../node/catalog/notifier.ts";
 import { ObjectSources } from "../node/start/object-sources.ts";
 import { StartCheck } from "../node/start/start-check.ts";
 import { StartGate } from "../node/start/start-gate.ts";
@@ -160,7 +160,7 @@ export class MachineApplication implements Application {
     return new BackupNotices({
       sql: ctx.storage.sql,
       group: identity.group,
-      registrar: new BucketRegistrar(env.RAFT_BACKUPS, binding, budget),
+      notifier: new CatalogNotifier(env.RAFT_BACKUPS, binding, budget),
       raft: () => node().driver.raft,
       isServing: () => isMember() && !awaitsImport(node().membership.settings),
       nowMs,

@@ -162,7 +162,7 @@ export interface Elsewhere {
 }
 
 /** The calls of an object to the bucket of the backups. Each returns false if it fails. `wasSaved`: a backup has begun before. */
-export interface Registrar {
+export interface ChangeNotifier {
   /** Notifies the bucket of a change, and then proposes the confirmation. */
   notify(backupStatus: BackupStatus, wasSaved: boolean, noticeMs: number, confirmation: Uint8Array): Promise<boolean>;
   /** Asks for a backup if the bucket has lost the object's entry, its notice or its last backup. */
@@ -186,7 +186,7 @@ export interface ReplicatedClass extends Transactions {
   /** The size of the database, with the writes of an open transaction. */
   storedBytes(): number;
   /** Registers the object for backups. Missing without a bucket. */
-  readonly registrar?: Registrar | undefined;
+  readonly notifier?: ChangeNotifier | undefined;
   readonly elsewhere?: Elsewhere;
   /** The code that brings the tables from this version to the next one, and creates them from 0. */
   migration(from: number): Code;

@@ -7,13 +7,13 @@
  * (docs/internals/object-backups.md).
  */
 
-import { BucketRegistrar } from "../../node/catalog/registrar.ts";
+import { CatalogNotifier } from "../../node/catalog/notifier.ts";
 import { callerOf } from "../../group/routing/transport/caller.ts";
 import type { Target } from "../../group/base/target.ts";
 import type { Env } from "../../support/settings/env.ts";
 import type { CallBudget } from "../../node/transport/call-budget.ts";
 import { BoundedMap } from "../../support/memory/bounded-map.ts";
-import { backupStatusMethod, type BackupStatus, type Registrar } from "../base/replicated-class.ts";
+import { backupStatusMethod, type BackupStatus, type ChangeNotifier } from "../base/replicated-class.ts";
 import { namespaceOf } from "../../group/client/binding-clients.ts";
 import { propose, read } from "../calls/object-calls.ts";
 import { isRehearsalGroup, plainGroupOf } from "../calls/object-names.ts";
@@ -37,18 +37,18 @@ export function bucketOf(env: Env): R2Bucket | undefined {
  * Returns the calls by which a node keeps its object registered. Returns undefined without a usable bucket, and for the
  * library's own groups that look up ids or rehearse a restore, which have no backups.
  */
-export function registrarOf(
+export function notifierOf(
   env: Env,
   group: string,
   node: { readonly budget: CallBudget; proposeHere(command: Uint8Array): Promise<boolean> },
-): Registrar | undefined {
+): ChangeNotifier | undefined {
   const bucket = bucketOf(env);
   if (bucket === undefined || isIndexGroup(group) || isRehearsalGroup(group)) return undefined;
-  const registrar = new BucketRegistrar(bucket, env.RAFT_NODE, node.budget);
+  const notifier = new CatalogNotifier(bucket, env.RAFT_NODE, node.budget);
   const send = async (call: "notify" | "verify", status: BackupStatus, wasSaved: boolean): Promise<boolean> => {
     const { name, state, round, noticeMs } = status;
     if (state === "absent") return true;
-    return await registrar[call]({
+    return await notifier[call]({
       entry: { group, name: plainGroupOf(group) ?? name, state },
       round,
       noticeMs,

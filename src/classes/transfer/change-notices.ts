@@ -22,7 +22,7 @@ import { wakeMark } from "../effects/paused-work.ts";
 import type { Change } from "../tables/recorder.ts";
 import { decodeValue } from "../codec/values.ts";
 import { blankMark, bringsObject, isUse, occupancyOf } from "./occupancy.ts";
-import { noticePauseMs, verifyEveryMs } from "../../node/catalog/registrar.ts";
+import { noticePauseMs, verifyEveryMs } from "../../node/catalog/notifier.ts";
 
 const marks = {
   /** The version of the tables at the start of the last backup. The next write deletes it. */
@@ -117,7 +117,7 @@ export class ChangeNotices implements Part {
     this.applied = { saved };
     this.wasSaved ||= saved !== undefined;
     this.isAbsent = occupancyOf(sql, this.host.version()) === "absent";
-    if (object.registrar === undefined) return;
+    if (object.notifier === undefined) return;
     const residence = residenceIn(sql);
     this.isArriving = residence === 1;
     this.applied.retry = readMark(sql, marks.retry);
@@ -144,12 +144,12 @@ export class ChangeNotices implements Part {
 
   /** Call it for a read of the application. It changes no mark, so any node can do it, and an idle group stays idle. */
   verify(): void {
-    const { registrar } = this.host.object;
-    if (registrar === undefined || Date.now() < this.verifyAtMs || this.owesNotice) return;
+    const { notifier } = this.host.object;
+    if (notifier === undefined || Date.now() < this.verifyAtMs || this.owesNotice) return;
     const backupStatus = this.backupStatus();
     if (backupStatus.state !== "present") return;
     this.verifyAtMs = Date.now() + verifyEveryMs;
-    void registrar.verify(backupStatus, this.wasSaved).then((isDone) => {
+    void notifier.verify(backupStatus, this.wasSaved).then((isDone) => {
       if (!isDone) this.verifyAtMs = Date.now() + firstPauseMs;
     });
   }
@@ -213,7 +213,7 @@ export class ChangeNotices implements Part {
       writer.u53(backupStatus.round).u53(noticeMs).u53(residenceIn(this.host.sql)),
     );
     this.isSending = true;
-    void this.host.object.registrar?.notify(backupStatus, this.wasSaved, noticeMs, confirmation).then((isSent) => {
+    void this.host.object.notifier?.notify(backupStatus, this.wasSaved, noticeMs, confirmation).then((isSent) => {
       this.isSending = false;
       if (isSent) this.verifyAtMs = Date.now() + verifyEveryMs;
       else this.quietUntilMs = this.appliedMs + firstPauseMs;
@@ -223,7 +223,7 @@ export class ChangeNotices implements Part {
   /** An object without any mark owes one too, so objects that are older than the bucket register when they wake. */
   private get owesNotice(): boolean {
     const [{ saved, confirmed }, version] = [this.applied, this.host.version()];
-    if (this.host.object.registrar === undefined || this.isAbsent || this.isArriving) return false;
+    if (this.host.object.notifier === undefined || this.isAbsent || this.isArriving) return false;
     return saved !== version && confirmed === undefined;
   }
 

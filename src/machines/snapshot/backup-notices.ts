@@ -6,7 +6,7 @@
  * A committed command is in the logs of a majority, so its notice survives the loss of the leader.
  */
 
-import { type BucketRegistrar, noticePauseMs, type Standing, verifyEveryMs } from "../../node/catalog/registrar.ts";
+import { type CatalogNotifier, noticePauseMs, type NoticeState, verifyEveryMs } from "../../node/catalog/notifier.ts";
 import type { NoticeKey } from "../../node/protocol/machine-exports.ts";
 import type { Raft } from "../../raft/raft.ts";
 import { hasTable } from "../../support/sql/definitions.ts";
@@ -26,7 +26,7 @@ interface BackupRecord {
 export interface NoticeHost {
   readonly sql: Sql;
   readonly group: string;
-  readonly registrar: BucketRegistrar;
+  readonly notifier: CatalogNotifier;
   raft(): Raft;
   /** Whether the node runs, and is a member of a group that has its state. */
   isServing(): boolean;
@@ -97,7 +97,7 @@ export class BackupNotices {
     if (role !== "leader" || (term === this.verified.term && nowMs < this.verified.untilMs)) return;
     if (record.noticeMs === undefined && (record.savedIndex === 0 || this.isChanged)) return;
     this.verified = { term, untilMs: nowMs + verifyEveryMs };
-    void host.registrar.verify(this.standing(record.noticeMs ?? null)).then((isDone) => {
+    void host.notifier.verify(this.noticeState(record.noticeMs ?? null)).then((isDone) => {
       if (!isDone) this.verified = { term, untilMs: host.nowMs() + noticePauseMs.first };
     });
   }
@@ -116,7 +116,7 @@ export class BackupNotices {
 
   private async notify(record: BackupRecord, nowMs: number): Promise<void> {
     const noticeMs = Math.max(Math.floor(Date.now()), this.earliestNoticeMs);
-    const isSent = await this.host.registrar.notify(this.standing(noticeMs));
+    const isSent = await this.host.notifier.notify(this.noticeState(noticeMs));
     // A backup may have deleted the notice meanwhile, or another node may have this storage by now.
     if (this.record !== record || !this.host.isServing()) return;
     if (isSent) {
@@ -125,7 +125,7 @@ export class BackupNotices {
     } else if (record.failingSinceMs === undefined) this.store({ ...record, failingSinceMs: nowMs });
   }
 
-  private standing(noticeMs: number | null): Standing {
+  private noticeState(noticeMs: number | null): NoticeState {
     const [{ group }, { savedIndex }] = [this.host, this.record];
     const entry = { group, name: group, state: "present", isMachine: true } as const;
     return { entry, round: savedIndex, noticeMs, wasSaved: savedIndex > 0 };

@@ -11,7 +11,7 @@ import { type ObjectEntry, CatalogEntries, catalogIdOf } from "./entries.ts";
 import { log } from "../metrics/log-lines.ts";
 
 /** `round` and `noticeMs` make the key of the group's notice. The time is null until the bucket has that notice. */
-export interface Standing {
+export interface NoticeState {
   readonly entry: ObjectEntry;
   readonly round: number;
   readonly noticeMs: number | null;
@@ -30,24 +30,24 @@ export const verifyEveryMs = 600_000;
 const bucketTimeoutMs = 15_000;
 
 /** Each method returns false if it fails or times out. The log has the bucket's error, and the node retries. */
-export class BucketRegistrar {
+export class CatalogNotifier {
   private readonly open: () => CatalogEntries;
   private readonly budget: { run(callee: string, call: () => Promise<void>): Promise<void> };
 
-  constructor(bucket: R2Bucket, namespace: DurableObjectNamespace, budget: BucketRegistrar["budget"]) {
+  constructor(bucket: R2Bucket, namespace: DurableObjectNamespace, budget: CatalogNotifier["budget"]) {
     this.open = () => new CatalogEntries(bucket, catalogIdOf(namespace), logged);
     this.budget = budget;
   }
 
   /** Stores the entry and the notice. */
-  notify(standing: Standing): Promise<boolean> {
-    return this.attempt((catalog) => notify(catalog, standing));
+  notify(state: NoticeState): Promise<boolean> {
+    return this.attempt((catalog) => notify(catalog, state));
   }
 
   /** Asks for a backup if the bucket has lost the entry, the notice or the last backup. */
-  verify(standing: Standing): Promise<boolean> {
+  verify(state: NoticeState): Promise<boolean> {
     return this.attempt(async (catalog) => {
-      if (!(await isCovered(catalog, standing))) await notify(catalog, standing);
+      if (!(await isCovered(catalog, state))) await notify(catalog, state);
     });
   }
 
@@ -72,7 +72,7 @@ function logged(error: unknown): never {
 }
 
 /** If the entry of a saved group is missing, keys have been deleted from the bucket. The health report shows that loss. */
-async function notify(catalog: CatalogEntries, { entry, round, noticeMs, wasSaved }: Standing): Promise<void> {
+async function notify(catalog: CatalogEntries, { entry, round, noticeMs, wasSaved }: NoticeState): Promise<void> {
   // A bucket lock can refuse to overwrite the entry. We ignore that here, because the backup that follows the notice
   // updates the entry too, and reports the lock.
   const wasKnown = await catalog.register(entry).catch(ignoringLock);
@@ -81,7 +81,10 @@ async function notify(catalog: CatalogEntries, { entry, round, noticeMs, wasSave
 }
 
 /** Whether the bucket has the group's last backup, or the notice that leads to its next one. */
-async function isCovered(catalog: CatalogEntries, { entry: { group }, noticeMs, round }: Standing): Promise<boolean> {
+async function isCovered(
+  catalog: CatalogEntries,
+  { entry: { group }, noticeMs, round }: NoticeState,
+): Promise<boolean> {
   if (noticeMs !== null) return await catalog.has(catalog.noticeOf(group, noticeMs, round).key);
   const entry = await catalog.entry(group);
   return entry !== undefined && (await catalog.hasLastBackup(entry));
