@@ -42,11 +42,11 @@ import { DataSize } from "./tables/data-size.ts";
 import { giveJurisdiction, identityIn, idWithText, missingName, nameIn, storedName } from "./calls/ids.ts";
 import { isRehearsalGroup, plainGroupOf } from "./calls/object-names.ts";
 import { indexedId } from "./caller/indexed-ids.ts";
-import { ownContext } from "./wrapped/own-context.ts";
+import { instanceContext } from "./wrapped/instance-context.ts";
 import { answerVisit, requireNamed, visitUrl } from "./transfer/former-object.ts";
 import { elsewhereOf } from "./caller/elsewhere.ts";
 import { answerSources, sourcesUrl } from "./caller/move-source.ts";
-import { inOwnJurisdiction, displacement } from "../node/base/own-binding.ts";
+import { inOwnJurisdiction, displacement } from "../node/base/peer-binding.ts";
 import { notifierOf } from "./transfer/catalog-entry.ts";
 
 /**
@@ -135,7 +135,7 @@ export class ClassHost<Started extends Engine = Engine> {
     const kind = chooseEngine(this.env);
     this.own = guardContext(ctx, kind.storage?.(storage, () => this.access) ?? storage, {
       isClassCode: () => !this.access.isBuilt || this.access.isClassCode,
-      beforeAbort: () => this.node.budget.cancelOwnCalls(),
+      beforeAbort: () => this.node.budget.cancelNestedCalls(),
       refused: (error) => this.engine.refused(error),
     });
     this.storage = ctx.storage;
@@ -246,7 +246,7 @@ export class ClassHost<Started extends Engine = Engine> {
     const { life } = this.access;
     constructing.set(ofPlatform(ctx), this);
     try {
-      return this.definition.construct(life && ownContext(ctx, life));
+      return this.definition.construct(life && instanceContext(ctx, life));
     } finally {
       constructing.delete(ofPlatform(ctx));
     }

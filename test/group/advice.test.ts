@@ -13,7 +13,7 @@ import { term } from "../../src/store/model/terms.ts";
 import { withRemedy } from "../../src/group/base/advice.ts";
 import { errorOf, messageOf, RaftError } from "../../src/client/base/errors.ts";
 import type { JsonObject } from "../../src/client/base/json.ts";
-import { withOwnWords } from "../../src/tools/cli/own-words.ts";
+import { withCliTerms } from "../../src/tools/cli/cli-terms.ts";
 
 const doubt = "Too late. It may still take effect.";
 const late = (path: Parameters<typeof leaderError>[0]["path"], repeatable = false): ApiError =>
@@ -89,20 +89,20 @@ test.each([
     );
     expect(error.message).toBe(`not_found: "${key}": ${text} or force=true`);
     expect(error.facts).toStrictEqual({});
-    expect(withOwnWords(error).message).toBe(`not_found: "${key}": ${own} or --force`);
+    expect(withCliTerms(error).message).toBe(`not_found: "${key}": ${own} or --force`);
   },
 );
 
 test("raftctl leaves out advice that its user can't follow, also inside a message of the client", () => {
   const cause = received(new ApiError("forbidden", withRemedy("forbidden", "You may not write.")));
   const error = new RaftError(cause.code, `Stopped. ${messageOf(cause)} Keys done so far: 2.`, { cause });
-  expect(withOwnWords(error).message).toBe("forbidden: Stopped. You may not write. Keys done so far: 2.");
+  expect(withCliTerms(error).message).toBe("forbidden: Stopped. You may not write. Keys done so far: 2.");
 });
 
 test("raftctl shows a message as it is if it has no terms, or only those of a later release", () => {
   const sent = { code: "not_confirmed", message: "Use force=true." };
   for (const more of [{}, { terms: [{ name: "later", subject: "", text: "force=true", at: 4 }] }]) {
-    expect(withOwnWords(errorOf({ ...sent, ...more })).message).toBe("not_confirmed: Use force=true.");
+    expect(withCliTerms(errorOf({ ...sent, ...more })).message).toBe("not_confirmed: Use force=true.");
   }
 });
 

@@ -7,7 +7,7 @@
 
 import { sha256 } from "../../support/bytes/digest.ts";
 import { isIdentifier } from "../../support/settings/env.ts";
-import { ownText } from "../../support/memory/own-text.ts";
+import { detachedText } from "../../support/memory/detached-text.ts";
 
 const prefix = "sha256.";
 /**
@@ -22,7 +22,7 @@ export function isHashedName(name: string): boolean {
 
 /** Returns null if the name can't be that of the group itself. */
 export function plainGroupOf(name: string): string | null {
-  return isIdentifier(name) && !hashed.test(name) ? ownText(name) : null;
+  return isIdentifier(name) && !hashed.test(name) ? detachedText(name) : null;
 }
 
 /** No name of an object has such a hash. */

@@ -92,7 +92,7 @@ export class Access {
 
   /**
    * The library's state for the instance to which the running code belongs, if its class may wait for the outside. The
-   * async context of an instance's code always names that instance here, if need be through `ownContext`. So only code
+   * async context of an instance's code always names that instance here, if need be through `instanceContext`. So only code
    * around the node, such as a test, falls back to the instance that runs the calls.
    */
   get life(): Life | undefined {

@@ -6,7 +6,7 @@
  */
 
 import { machineTables } from "../../support/sql/definitions.ts";
-import { isOwnName } from "../../support/sql/own-names.ts";
+import { isReservedName } from "../../support/sql/reserved-names.ts";
 import {
   type DigestPart,
   digestShapes,
@@ -47,7 +47,7 @@ export class ClassDigests {
     const schema = state.version === 0 ? null : capture.watch();
     this.sql = sql;
     this.shapes = schema === null ? [] : shapesOf(sql, schema, state.hasLeftovers);
-    this.version = versionOf(this.shapes.filter(({ table }) => isOwnName(table)));
+    this.version = versionOf(this.shapes.filter(({ table }) => isReservedName(table)));
     // A snapshot changes the order and the spelling of definitions.
     const names = schema?.entries.map(({ type, name }) => `${type} ${name}`).toSorted();
     this.definitions = JSON.stringify([versionOf(this.shapes), names]);

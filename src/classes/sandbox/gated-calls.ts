@@ -18,7 +18,7 @@ import { gatedEntry, gatedSink, gatedUpload, withGatedBody } from "./channels.ts
 import { arrive, droppedError, type Gates, presentGates, presentInstance, whenReleased } from "./gates.ts";
 import { intercept } from "../../node/sandbox/global-patch.ts";
 import { keepContext, outsideRuns } from "./late-code.ts";
-import { noteReceived, unlessOwnStub } from "./own-stubs.ts";
+import { noteReceived, unlessUserStub } from "./user-stubs.ts";
 
 type Callback = (...args: unknown[]) => unknown;
 
@@ -89,7 +89,7 @@ export function gatedValue(gates: Gates, value: unknown, calledBack = (): void =
   return replaceWithin(asOfNow([value])[0], (part) => {
     // These lead to other Workers, and not to the instance.
     if (standIns.has(part) || isOfPlatform(part, "ServiceStub")) return part;
-    unlessOwnStub(part);
+    unlessUserStub(part);
     if (part instanceof ReadableStream) return gatedUpload(gates, part, isLent);
     if (part instanceof WritableStream && !part.locked) return gatedSink(part, gatedEntry(gates, calledBack));
     if (part instanceof Request || part instanceof Response) return withGatedBody(gates, part, isLent);
@@ -141,7 +141,7 @@ function gatedReference(gates: Gates, value: object, calledBack: () => void, isL
 export function callMember(gates: Gates, reference: object, path: readonly string[], args: unknown[]): unknown {
   const [member, owner] = memberAt(reference, path);
   if (typeof member !== "function") throw missingMethod(path.at(-1));
-  if (!isTarget(unlessOwnStub(member))) return Reflect.apply(member, owner, args);
+  if (!isTarget(unlessUserStub(member))) return Reflect.apply(member, owner, args);
   const gated = gatedValue(gates, replaceWithin(args, real)) as unknown[];
   const call = async (): Promise<unknown> => await Reflect.apply(member, owner, gated);
   // The target of another library's stub can be code of the class, which needs its async context.

@@ -19,7 +19,7 @@ import { presentGates, whenReleased } from "./gates.ts";
 import { holdFetch } from "./global-fetch.ts";
 import { intercept, type Interceptor } from "../../node/sandbox/global-patch.ts";
 import { checkLeftWork } from "./late-code.ts";
-import { watchOwnStubs } from "./own-stubs.ts";
+import { watchUserStubs } from "./user-stubs.ts";
 import { holdPackageCall } from "./package-calls.ts";
 import { wrapTimers } from "./run-timers.ts";
 import { addListener, removeListener } from "./socket-listeners.ts";
@@ -80,7 +80,7 @@ function waysOfWorkerd(): Way[] {
  */
 export function holdWaysOut(env: object, exports: object = {}): void {
   wrapTimers();
-  watchOwnStubs();
+  watchUserStubs();
   Reflect.set(globalThis, callHolder, holdPackageCall);
   // The simulators run in Node.js.
   const ways = [

@@ -8,7 +8,7 @@
 
 import { hasSequences } from "../../support/sql/definitions.ts";
 import { noteLargeRead, tryLargeRead } from "../../support/sql/large-reads.ts";
-import { isOwnName } from "../../support/sql/own-names.ts";
+import { isReservedName } from "../../support/sql/reserved-names.ts";
 import { quoted, readSchema } from "../../support/sql/table-shape.ts";
 import type { Value } from "../../support/sql/insert-rows.ts";
 import { folded } from "../../support/sql/tokens.ts";
@@ -456,7 +456,7 @@ export class ClassSql implements Sql {
     const { counting } = this.capture.watch();
     const select = "SELECT ifnull(name, '') || '' AS name FROM sqlite_sequence";
     const rows = hasSequences(this.sql) ? this.sql.exec<{ name: string }>(select).toArray() : [];
-    const other = rows.find(({ name }) => !counting.includes(name) && !isOwnName(name));
+    const other = rows.find(({ name }) => !counting.includes(name) && !isReservedName(name));
     if (other === undefined) return;
     this.spoiled ??= `sqlite_sequence can't have a row for ${other.name}, which is not a table with AUTOINCREMENT.`;
   }

@@ -7,7 +7,7 @@
 
 import { isVirtual } from "../../support/sql/definitions.ts";
 import { joined } from "../../support/sql/exact.ts";
-import { isOwnName } from "../../support/sql/own-names.ts";
+import { isReservedName } from "../../support/sql/reserved-names.ts";
 import { quoted, readSchema } from "../../support/sql/table-shape.ts";
 import type { Sql } from "../../support/sql/sql.ts";
 import { valuesTable } from "./stored-values.ts";
@@ -55,7 +55,7 @@ function measure(sql: Sql): Size {
   const total = { rows: 0, bytes: pageBytes };
   for (const entry of readSchema(sql)) {
     const { type, name } = entry;
-    if (type !== "table" || isVirtual(entry) || (isOwnName(name) && name !== valuesTable)) continue;
+    if (type !== "table" || isVirtual(entry) || (isReservedName(name) && name !== valuesTable)) continue;
     for (const tree of treesOf(sql, name)) {
       const { rows, bytes } = measureTree(sql, name, tree);
       // A plain object creates its table of values at the first `put`.

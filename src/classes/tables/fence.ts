@@ -8,12 +8,12 @@
  * log.
  */
 
-import { isOwnName } from "../../support/sql/own-names.ts";
+import { isReservedName } from "../../support/sql/reserved-names.ts";
 import { connectionSettings } from "../../support/sql/pragmas.ts";
 import { literal } from "../../support/sql/table-shape.ts";
 import { type Token, tokensOf } from "../../support/sql/tokens.ts";
 import type { Sql } from "../../support/sql/sql.ts";
-import { withClassTablesOnly } from "./own-schema.ts";
+import { withClassTablesOnly } from "./user-schema.ts";
 import { beginOf, createsTrigger, type Statement } from "../../support/sql/statement.ts";
 
 /**
@@ -71,7 +71,7 @@ function refuseChanges({ tokens }: Statement): void {
     }
     // A migration can create a trigger again from its text in the schema, which has the condition of `withQuietTrigger`.
     if (value === modeTable && before === "from" && tokens[at - 2]?.key === "1") continue;
-    if (kind === "other" || !beforeNames.has(before) || !isOwnName(value)) continue;
+    if (kind === "other" || !beforeNames.has(before) || !isReservedName(value)) continue;
     throw new Error(
       `The name ${value} belongs to the node of this object. A class can only change its own tables. With durable-raft, choose another name.`,
     );

@@ -5,7 +5,7 @@
  * So when the method has ended, the notes are grouped by key, and each row is read once as it is then.
  */
 
-import { notesTable } from "../../support/sql/own-names.ts";
+import { notesTable } from "../../support/sql/reserved-names.ts";
 import { compareKey, listed, quoted, toRead } from "../../support/sql/table-shape.ts";
 import { type Exact, joined, maxValues, readExact, streamExact, sizeOf } from "../../support/sql/exact.ts";
 import type { Value } from "../../support/sql/insert-rows.ts";

@@ -12,7 +12,7 @@
  */
 
 import { keyIndexes, readSequences, settingSequence } from "../../support/sql/definitions.ts";
-import { creatingNotes, exportPrefix, notesTable, triggerPrefix } from "../../support/sql/own-names.ts";
+import { creatingNotes, exportPrefix, notesTable, triggerPrefix } from "../../support/sql/reserved-names.ts";
 import { cutPrefixes } from "../../support/sql/table-cut.ts";
 import { listed, quoted } from "../../support/sql/table-shape.ts";
 import type { Value } from "../../support/sql/insert-rows.ts";

@@ -7,7 +7,7 @@
  * chosen among the notes.
  */
 
-import { notesTable } from "../../support/sql/own-names.ts";
+import { notesTable } from "../../support/sql/reserved-names.ts";
 import { compareKey, quoted, toRead } from "../../support/sql/table-shape.ts";
 import { type Exact, joined, readExact } from "../../support/sql/exact.ts";
 import type { Value } from "../../support/sql/insert-rows.ts";

@@ -8,7 +8,7 @@
  */
 
 import { isVirtual, optionOf } from "../../support/sql/definitions.ts";
-import { refuseHidingNames } from "../../support/sql/own-names.ts";
+import { refuseHidingNames } from "../../support/sql/reserved-names.ts";
 import { quoted, readSchema, readShape, type SchemaEntry, type TableShape } from "../../support/sql/table-shape.ts";
 import { folded, tokensOf } from "../../support/sql/tokens.ts";
 import type { Sql } from "../../support/sql/sql.ts";

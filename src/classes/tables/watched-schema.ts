@@ -17,7 +17,7 @@
  */
 
 import { countingTables, isVirtual, machineTables, optionOf, parentsOf } from "../../support/sql/definitions.ts";
-import { isOwnName, notesTable, triggerPrefix } from "../../support/sql/own-names.ts";
+import { isReservedName, notesTable, triggerPrefix } from "../../support/sql/reserved-names.ts";
 import {
   differs,
   listed,
@@ -123,8 +123,8 @@ const rowMarginBytes = 2000;
 const knownTables = new BoundedMap<string, Omit<WatchedTable, "number">>(1000);
 
 export function readWatchedSchema(sql: Sql): WatchedSchema {
-  const entries = readSchema(sql).filter(({ tbl_name: table }) => !isOwnName(table));
-  const names = machineTables(sql).filter((name) => !isOwnName(name));
+  const entries = readSchema(sql).filter(({ tbl_name: table }) => !isReservedName(table));
+  const names = machineTables(sql).filter((name) => !isReservedName(name));
   const byTable = Map.groupBy(entries, ({ tbl_name: table }) => folded(table));
   const tables = names.map((name, number) => {
     const definitions = byTable.get(folded(name))?.map((entry) => entry.sql);

@@ -5,7 +5,7 @@
  */
 
 import { isVirtual, machineTables } from "../../support/sql/definitions.ts";
-import { isOwnName } from "../../support/sql/own-names.ts";
+import { isReservedName } from "../../support/sql/reserved-names.ts";
 import { readSchema, type SchemaEntry } from "../../support/sql/table-shape.ts";
 import type { Sql } from "../../support/sql/sql.ts";
 import { valuesTable } from "../tables/stored-values.ts";
@@ -13,7 +13,9 @@ import { valuesTable } from "../tables/stored-values.ts";
 /** Returns the definitions of the class's tables, indexes, views and triggers, in an order in which they can run. */
 export function classSchema(sql: Sql): readonly SchemaEntry[] {
   const ordinary = machineTables(sql);
-  const entries = readSchema(sql).filter(({ name, tbl_name: table }) => !isOwnName(name) && !isOwnName(table));
+  const entries = readSchema(sql).filter(
+    ({ name, tbl_name: table }) => !isReservedName(name) && !isReservedName(table),
+  );
   return [
     ...entries.filter(({ type, name }) => type === "table" && ordinary.includes(name)),
     ...entries.filter(isVirtual),

@@ -8,7 +8,7 @@
 
 import { countingTables, hasTable, readSequences } from "../../support/sql/definitions.ts";
 import { sliceBytes } from "../../support/sql/key-ranges.ts";
-import { creatingNotes, exportPrefix } from "../../support/sql/own-names.ts";
+import { creatingNotes, exportPrefix } from "../../support/sql/reserved-names.ts";
 import { TableCut } from "../../support/sql/table-cut.ts";
 import { dropAll, quoted, readSchema, readShape, type SchemaEntry } from "../../support/sql/table-shape.ts";
 import type { Sql } from "../../support/sql/sql.ts";

@@ -11,7 +11,7 @@ import { logAccess } from "../../group/base/log.ts";
 import { machineTables } from "../../support/sql/definitions.ts";
 import { quoted } from "../../support/sql/table-shape.ts";
 import { openIterator } from "../../support/sql/open-iterator.ts";
-import { withClassTablesOnly } from "../tables/own-schema.ts";
+import { withClassTablesOnly } from "../tables/user-schema.ts";
 import { readStatements } from "../../support/sql/statement.ts";
 import { thrownText } from "../base/thrown-text.ts";
 

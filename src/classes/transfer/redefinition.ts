@@ -8,7 +8,7 @@
 
 import { shapeReader, type SchemaEntry } from "../../support/sql/table-shape.ts";
 import { machineTables } from "../../support/sql/definitions.ts";
-import { isOwnName } from "../../support/sql/own-names.ts";
+import { isReservedName } from "../../support/sql/reserved-names.ts";
 import type { Sql } from "../../support/sql/sql.ts";
 import { isVacant } from "../base/marks.ts";
 import { type ReplicatedClass, tableVersionIn } from "../base/replicated-class.ts";
@@ -55,7 +55,7 @@ export interface Outline {
 }
 
 export function outlineOf(sql: Sql, { version, isWrapped, code }: ReplicatedClass): Outline {
-  const tables = machineTables(sql).filter((name) => !isOwnName(name));
+  const tables = machineTables(sql).filter((name) => !isReservedName(name));
   const shapes = tables.map(shapeReader(sql));
   return {
     version: tableVersionIn({ sql }),

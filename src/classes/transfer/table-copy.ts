@@ -9,7 +9,7 @@
 
 import { pause } from "../../support/time/time.ts";
 import { isVirtual, machineTables, optionOf, parentsFirst } from "../../support/sql/definitions.ts";
-import { isOwnName, isPlatformName } from "../../support/sql/own-names.ts";
+import { isReservedName, isPlatformName } from "../../support/sql/reserved-names.ts";
 import { readSchema, readShape, type TableShape } from "../../support/sql/table-shape.ts";
 import type { Sql } from "../../support/sql/sql.ts";
 import { byPrimaryKey } from "../earlier-releases/portable-tables.ts";
@@ -172,7 +172,7 @@ function tablesOf(sql: Sql): readonly CopiedTable[] {
   }
   refuseShadowNames(readSchema(sql));
   const all = sql.exec<{ name: string }>("SELECT name FROM sqlite_schema WHERE type = 'table'").toArray();
-  const reserved = all.find(({ name }) => isOwnName(name) && !isPlatformName(name));
+  const reserved = all.find(({ name }) => isReservedName(name) && !isPlatformName(name));
   if (reserved !== undefined) {
     throw new Error(`A replicated object reserves the name ${reserved.name}. Rename that table before the move.`);
   }

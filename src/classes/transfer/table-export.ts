@@ -10,7 +10,7 @@
  */
 
 import { hasTable, machineTables, parentsFirst } from "../../support/sql/definitions.ts";
-import { isOwnName } from "../../support/sql/own-names.ts";
+import { isReservedName } from "../../support/sql/reserved-names.ts";
 import { shapeReader, type SchemaEntry, type TableShape } from "../../support/sql/table-shape.ts";
 import type { Sql } from "../../support/sql/sql.ts";
 import { tableVersionIn } from "../base/replicated-class.ts";
@@ -58,7 +58,7 @@ const answerBytes = 4_000_000;
  * order, because for each deleted parent SQLite may read all rows that its children still have.
  */
 export function exportedTables(sql: Sql, withEffects = false): readonly TableShape[] {
-  const tables = machineTables(sql).filter((name) => !isOwnName(name) || exportedParts.includes(name));
+  const tables = machineTables(sql).filter((name) => !isReservedName(name) || exportedParts.includes(name));
   const shapeOf = shapeReader(sql);
   const shapes = inRestoreOrder(parentsFirst(tables.map((table) => ({ ...shapeOf(table), table }))));
   return withEffects && hasTable(sql, effectsTable) ? [...shapes, shapeOf(effectsTable)] : shapes;

@@ -16,7 +16,7 @@ import { type Opening, opening } from "../base/opening.ts";
 import { listing } from "../keys/paging.ts";
 import { listOptions as clientListOptions } from "../keys/reading.ts";
 import { jsonDraftOf, type TransactionPutOptions, withSum } from "../transactions/drafts.ts";
-import { OwnCalls } from "../keys/own-calls.ts";
+import { NestedCalls } from "../keys/nested-calls.ts";
 import { type Transaction, type TransactionListOptions, TransactionRun } from "../transactions/transaction.ts";
 import type * as types from "../base/types.ts";
 import {
@@ -137,7 +137,7 @@ export class Collection<Output, Input = Output, Key extends string | number = st
     options: Defined<types.PutOptions & CallOptions, Given> = {} as never,
   ): Promise<types.PutResult<types.ClientEntry>> {
     const given = checked(options);
-    if (this.server !== null) OwnCalls.refuseWrite(this.server);
+    if (this.server !== null) NestedCalls.refuseWrite(this.server);
     const json = await this.schemaOf(key).encode(value);
     if (given.ifAbsent === true || given.ifRevision === 0) await this.refuseUnpadded(key, this.reader(given));
     return await this.client.putJson(this.keys.stored(key), json, given);

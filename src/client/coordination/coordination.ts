@@ -4,7 +4,7 @@
  * Locks and elections are both queues of waiters, so they share these functions.
  */
 
-import { OwnCalls } from "../keys/own-calls.ts";
+import { NestedCalls } from "../keys/nested-calls.ts";
 import type { Api } from "../transport/api.ts";
 import { callOptions, checkArguments, checked, invalid } from "../base/arguments.ts";
 import { bytesOf, percent, textOf } from "../base/bytes.ts";
@@ -68,7 +68,7 @@ export async function timeToLive(api: Api, lease: string, options: CallOptions, 
 }
 
 export async function revokeLease(api: Api, lease: string, options: CallOptions): Promise<void> {
-  OwnCalls.refuseWrite(api.server);
+  NestedCalls.refuseWrite(api.server);
   // Another client may grant a lease with this id between two attempts. The idempotency key keeps a retry from revoking
   // that one.
   await revokeOnce(api, lease, api.nextKey(), checked(options, callOptions));

@@ -1,7 +1,7 @@
 /** Copies and moves keys, a page at a time. */
 
 import { encodeBase64 } from "../../support/bytes/base64.ts";
-import { OwnCalls } from "./own-calls.ts";
+import { NestedCalls } from "./nested-calls.ts";
 import type { Api } from "../transport/api.ts";
 import { checkArguments, checked, refuse, writeOptions } from "../base/arguments.ts";
 import { bytesOf } from "../base/bytes.ts";
@@ -60,7 +60,7 @@ export async function copy(
 ): Promise<CopyResult> {
   const known = ["existing", "onProgress", ...(path === "/copy" ? ["revision"] : []), ...writeOptions];
   const { existing, revision, onProgress, idempotencyKey, ...call } = checked(options, known);
-  OwnCalls.refuseWrite(api.server);
+  NestedCalls.refuseWrite(api.server);
   refuse(missingValueIn(options, copiedState));
   const isPrefix = isObject(from) && bytesOf(from) === undefined;
   const name = isPrefix ? checked(from as { readonly prefix: Bytes }, ["prefix"]).prefix : from;

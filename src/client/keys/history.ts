@@ -1,6 +1,6 @@
 /** Reads the history of a key, and reverts the key to an earlier revision. */
 
-import { OwnCalls } from "./own-calls.ts";
+import { NestedCalls } from "./nested-calls.ts";
 import type { Api } from "../transport/api.ts";
 import { checkArguments, checked, conditionOptions, readOptions, writeOptions } from "../base/arguments.ts";
 import { percent } from "../base/bytes.ts";
@@ -76,7 +76,7 @@ export async function revert(
     ...(mustBeAbsent && { "if-none-match": "*" }),
   };
   const wanted = { method: "POST", path: pathOf(key), query: { revert: `${revision}` }, headers } as const;
-  OwnCalls.refuseWrite(api.server);
+  NestedCalls.refuseWrite(api.server);
   return await api.write(wanted, options, (text) => {
     const json = jsonWith<PutJson>(text, "revision", "mod_revision");
     const { kind: _, ...result } = resultOf({ put: { ...json, created: json.version === 1 } });

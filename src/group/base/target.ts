@@ -5,7 +5,7 @@
  */
 
 import { type Env, isIdentifier, readMembers } from "../../support/settings/env.ts";
-import { ownText } from "../../support/memory/own-text.ts";
+import { detachedText } from "../../support/memory/detached-text.ts";
 import type { LibraryMachine, MemberSpecification } from "../../node/protocol/calls.ts";
 import { ApiError } from "./errors.ts";
 import type { AnswerHolder } from "../../support/memory/memory.ts";
@@ -168,7 +168,7 @@ export function groupTarget(
       'A group name must have 1 to 64 letters, digits, "_", "." or "-", and start with a letter or digit.',
     );
   }
-  return { env, group: ownText(group), members: membersOf(env), timeoutMs, keepAlive, writes };
+  return { env, group: detachedText(group), members: membersOf(env), timeoutMs, keepAlive, writes };
 }
 
 /** The name by which an operator selects the group of an object or a state machine, such as `BOOK/acme`. */

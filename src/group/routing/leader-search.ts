@@ -11,7 +11,7 @@
 
 import { internalPath, type MemberSpecification } from "../../node/protocol/calls.ts";
 import { epochOf } from "../../node/protocol/membership.ts";
-import { isOwnLimit } from "../../node/protocol/platform-refusals.ts";
+import { isCallerLimit } from "../../node/protocol/platform-refusals.ts";
 import { Deadline } from "../../support/time/time.ts";
 import type { Target } from "../base/target.ts";
 import { askForLeader } from "./health/discovery.ts";
@@ -365,6 +365,6 @@ export class LeaderSearch implements Route<Answer> {
   private share({ failure, failed, platform }: Discovered): void {
     const { view, target } = this.loop;
     if (failure === "unavailable" && failed.every(isTimeout)) view.blocked.add(target);
-    if (!isOwnLimit(platform)) view.finding = { failure, platform };
+    if (!isCallerLimit(platform)) view.finding = { failure, platform };
   }
 }

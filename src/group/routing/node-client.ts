@@ -13,7 +13,7 @@ import { identifiersIn, regions } from "../../support/settings/env.ts";
 import { type Consistency, internalPath, maxAttemptMs, type MemberSpecification } from "../../node/protocol/calls.ts";
 import { encodeJson, parseJson } from "../../support/json/json.ts";
 import { type DeletedRefusal, epochOf, memberRecord, regionalRecord } from "../../node/protocol/membership.ts";
-import { isOwnLimit } from "../../node/protocol/platform-refusals.ts";
+import { isCallerLimit } from "../../node/protocol/platform-refusals.ts";
 import { inPlugin, isInVitestPlugin } from "../../support/platform/known-data.ts";
 import { BoundedMap } from "../../support/memory/bounded-map.ts";
 import { estimateRoundTripMs, type Location, locationOf, remoteness } from "../../support/platform/distances.ts";
@@ -329,7 +329,7 @@ export class NodeClient {
     }
     const share = shareOfSearch(call);
     const result = await this.view(call).bundler.call(member, call);
-    if (result.kind === "unreachable" && isOwnLimit(result.platform)) this.view(call).blocked.add(call);
+    if (result.kind === "unreachable" && isCallerLimit(result.platform)) this.view(call).blocked.add(call);
     share?.release();
     return result;
   }

@@ -10,7 +10,7 @@ import { RowHash } from "../../support/sql/row-hash.ts";
 import type { HostedMachine } from "../../node/contract/internal.ts";
 import type { CommittedCommand } from "../../node/state-machine.ts";
 import { BoundedMap } from "../../support/memory/bounded-map.ts";
-import { ownText } from "../../support/memory/own-text.ts";
+import { detachedText } from "../../support/memory/detached-text.ts";
 import { messageOf } from "../../node/base/refusals.ts";
 import type { ApplySteps, Failures } from "../../node/turn/failures.ts";
 import { refuseLaterEnvelope } from "../../group/client/envelope.ts";
@@ -144,7 +144,7 @@ export class Undoing implements Failures {
 }
 
 function rememberFatal(memory: UndoingMemory, entry: Entry, error: unknown): void {
-  const message = ownText(messageOf(error).slice(0, maxFatal.messageLength));
+  const message = detachedText(messageOf(error).slice(0, maxFatal.messageLength));
   memory.fatal ??= new BoundedMap(maxFatal.commands);
   memory.fatal.set(hashOf(entry), { untilMs: entry.timeMs + fatalMs, message });
 }

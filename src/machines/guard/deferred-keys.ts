@@ -8,7 +8,7 @@
 
 import { parentsOf } from "../../support/sql/definitions.ts";
 import { countOrphans, noOrphans, type Orphans, refuseNewOrphans } from "../../support/sql/orphans.ts";
-import { keyProbeTable } from "../../support/sql/own-names.ts";
+import { keyProbeTable } from "../../support/sql/reserved-names.ts";
 import { type Statement, writtenPosition } from "../../support/sql/statement.ts";
 import type { SchemaEntry } from "../../support/sql/table-shape.ts";
 import { folded, tokensOf } from "../../support/sql/tokens.ts";

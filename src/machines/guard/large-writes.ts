@@ -7,7 +7,7 @@
 
 import { messageOf } from "../../node/base/refusals.ts";
 import { BoundedMap } from "../../support/memory/bounded-map.ts";
-import { ownText } from "../../support/memory/own-text.ts";
+import { detachedText } from "../../support/memory/detached-text.ts";
 import { explain } from "../../support/sql/explain.ts";
 import type { Sql, SqlCursor, SqlRow } from "../../support/sql/sql.ts";
 import type { Statement } from "../../support/sql/statement.ts";
@@ -24,7 +24,7 @@ export function noteLargeWrite({ kind, text }: Statement, error: unknown, schema
   if (kind !== "write" || !isTooBig(error)) return;
   const schemas = fatal.get(text) ?? new BoundedMap<string, true>(4);
   schemas.set(keyOf(schema), true);
-  fatal.set(ownText(text), schemas);
+  fatal.set(detachedText(text), schemas);
 }
 
 /** Runs such a write. Returns null if it has changed nothing, and must run as it is. */

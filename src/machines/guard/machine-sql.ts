@@ -5,7 +5,7 @@
  * may have failed because of them is repeated without them. An error of the disk restarts the node.
  */
 
-import { keptResultsTable } from "../../support/sql/own-names.ts";
+import { keptResultsTable } from "../../support/sql/reserved-names.ts";
 import { readStatements } from "../../support/sql/statement.ts";
 import { type Token, tokensOf } from "../../support/sql/tokens.ts";
 import type { Sql, SqlCursor, SqlRow, SqlValue } from "../../support/sql/sql.ts";

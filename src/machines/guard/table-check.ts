@@ -5,7 +5,7 @@
  */
 
 import type { TableHooks } from "../../node/contract/tables.ts";
-import { isLocalName, keptResultsTable } from "../../support/sql/own-names.ts";
+import { isLocalName, keptResultsTable } from "../../support/sql/reserved-names.ts";
 import type { Sql } from "../../support/sql/sql.ts";
 
 export const noTable =

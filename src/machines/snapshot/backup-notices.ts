@@ -10,7 +10,7 @@ import { type CatalogNotifier, noticePauseMs, type NoticeState, verifyEveryMs } 
 import type { NoticeKey } from "../../node/protocol/machine-exports.ts";
 import type { Raft } from "../../raft/raft.ts";
 import { hasTable } from "../../support/sql/definitions.ts";
-import { backupRecordView } from "../../support/sql/own-names.ts";
+import { backupRecordView } from "../../support/sql/reserved-names.ts";
 import { literal } from "../../support/sql/table-shape.ts";
 import type { Sql } from "../../support/sql/sql.ts";
 

@@ -3,7 +3,7 @@
 import type { Sql } from "../../support/sql/sql.ts";
 import type { DefinitionChange } from "./definition-changes.ts";
 import { hasTable, isVirtual, machineTables, optionOf, storesRows } from "../../support/sql/definitions.ts";
-import { isLocalName, refuseHidingNames } from "../../support/sql/own-names.ts";
+import { isLocalName, refuseHidingNames } from "../../support/sql/reserved-names.ts";
 import { readSchema, shapeReader } from "../../support/sql/table-shape.ts";
 import { folded } from "../../support/sql/tokens.ts";
 

@@ -7,7 +7,7 @@
 
 import { hasTable, isVirtual, withKeyIndexes } from "../../support/sql/definitions.ts";
 import { joined, maxValues } from "../../support/sql/exact.ts";
-import { asidePrefix } from "../../support/sql/own-names.ts";
+import { asidePrefix } from "../../support/sql/reserved-names.ts";
 import { dropAll, hasRows, quoted, readSchema, readShape, type SchemaEntry } from "../../support/sql/table-shape.ts";
 import type { Sql } from "../../support/sql/sql.ts";
 import { stagedPrefix } from "../../node/snapshot/table-staging.ts";

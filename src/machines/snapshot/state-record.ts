@@ -7,7 +7,7 @@
  */
 
 import { type Definition, hasTable, storesRows } from "../../support/sql/definitions.ts";
-import { keptResultsTable, stateRecordView } from "../../support/sql/own-names.ts";
+import { keptResultsTable, stateRecordView } from "../../support/sql/reserved-names.ts";
 import { literal, type SchemaEntry } from "../../support/sql/table-shape.ts";
 import { folded } from "../../support/sql/tokens.ts";
 import type { Sql } from "../../support/sql/sql.ts";
@@ -23,7 +23,7 @@ export interface Past {
 }
 
 /** What a node knows about its own copy. */
-export interface OwnPast extends Past {
+export interface LocalPast extends Past {
   /**
    * The tables that snapshots are known to have carried. Of any other inherited table, this node may have the only whole copy. Null
    * if it has no such copy.
@@ -31,7 +31,7 @@ export interface OwnPast extends Past {
   readonly carried: readonly string[] | null;
 }
 
-export interface StateRecord extends OwnPast {
+export interface StateRecord extends LocalPast {
   /** The hashes of the latest statements with which starts have written rows. */
   readonly startWrites: readonly string[];
   /** Whether a snapshot has replaced the state since the last start. It may never have met those statements. */
@@ -66,7 +66,7 @@ function anchorOf(sql: Sql): number | null {
  * @param tables in the order of their creation
  * @param listed the state machine's `tables`, as SQLite compares names
  */
-export function inferPast(tables: readonly SchemaEntry[], listed: readonly string[] | undefined): OwnPast {
+export function inferPast(tables: readonly SchemaEntry[], listed: readonly string[] | undefined): LocalPast {
   const hasArrived = ({ sql }: SchemaEntry): boolean => sql.startsWith('CREATE TABLE "');
   const results = tables.find(({ name }) => name === keptResultsTable);
   const unlisted = tables.filter((table) => table !== results && listed?.includes(folded(table.name)) !== true);

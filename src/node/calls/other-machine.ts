@@ -10,7 +10,7 @@
 
 import { internalHeader } from "../protocol/calls.ts";
 import { machineTables } from "../../support/sql/definitions.ts";
-import { isOfStore, keptResultsTable } from "../../support/sql/own-names.ts";
+import { isOfStore, keptResultsTable } from "../../support/sql/reserved-names.ts";
 import type { Sql } from "../../support/sql/sql.ts";
 import type { HostedMachine } from "../contract/internal.ts";
 import { refusal, type Refused } from "../base/refusals.ts";

@@ -10,7 +10,7 @@ import type { GroupKind } from "../protocol/calls.ts";
 import { encodeTablesAnswer, type Outline, type StoredPosition, type TablesRequest } from "../protocol/tables.ts";
 import { isJoint, members } from "../../raft/configuration.ts";
 import { hasTable, machineTables, readDefinitions, readSetAside, storesRows } from "../../support/sql/definitions.ts";
-import { isShownName } from "../../support/sql/own-names.ts";
+import { isShownName } from "../../support/sql/reserved-names.ts";
 import { encodePage } from "../../support/sql/page-codec.ts";
 import { copyRows, readRowsPage } from "../tables/row-pages.ts";
 import { InvalidScan } from "../tables/row-scan.ts";

@@ -41,7 +41,7 @@ export function platformRefusalOf(message: string): PlatformRefusal | undefined 
 }
 
 /** Whether it is a limit of the calling request. That says nothing about the node, or about other requests. */
-export function isOwnLimit(refusal: PlatformRefusal | undefined): boolean {
+export function isCallerLimit(refusal: PlatformRefusal | undefined): boolean {
   return refusal?.limit === "subrequests" || refusal?.limit === "depth";
 }
 

@@ -4,7 +4,7 @@ import type { TableSummary } from "../protocol/tables.ts";
 import type { Sql } from "../../support/sql/sql.ts";
 import { isVirtual, machineTables, moduleOf, readSetAside, storesRows } from "../../support/sql/definitions.ts";
 import { affinityOf, type ReadColumn } from "../../support/sql/exact.ts";
-import { isShownName } from "../../support/sql/own-names.ts";
+import { isShownName } from "../../support/sql/reserved-names.ts";
 import { InvalidScan, maxExaminedRows, type OrderPart } from "./row-scan.ts";
 import { quoted, readSchema, type SchemaEntry, shapeReader, type TableShape } from "../../support/sql/table-shape.ts";
 import { folded } from "../../support/sql/tokens.ts";

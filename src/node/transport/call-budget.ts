@@ -232,7 +232,7 @@ export class CallBudget {
    * Cancels the calls of the object to itself, and must come before `ctx.abort`. If such a call returns just after that, the whole
    * process of workerd ends with "Promise callback destroyed itself" (seen in 1.20261023 and 1.20261211).
    */
-  cancelOwnCalls(): void {
+  cancelNestedCalls(): void {
     for (const call of this.ownCalls) call.abort();
   }
 

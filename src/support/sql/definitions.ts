@@ -11,7 +11,7 @@
 import { folded, tokensOf } from "./tokens.ts";
 import type { Sql } from "./sql.ts";
 import { deleteWithoutActions } from "./forced-deletion.ts";
-import { asidePrefix, isLocalName, triggerPrefix } from "./own-names.ts";
+import { asidePrefix, isLocalName, triggerPrefix } from "./reserved-names.ts";
 import {
   dropAll,
   listed,

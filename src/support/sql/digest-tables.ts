@@ -20,7 +20,7 @@ import {
   startOf,
 } from "./digest-position.ts";
 import { joined } from "./exact.ts";
-import { keptResultsTable } from "./own-names.ts";
+import { keptResultsTable } from "./reserved-names.ts";
 import { RowHash } from "./row-hash.ts";
 import { quoted, readSchema, readShape } from "./table-shape.ts";
 

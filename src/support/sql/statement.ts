@@ -7,9 +7,9 @@
  * `random()` does.
  */
 
-import { isOwnName } from "./own-names.ts";
+import { isReservedName } from "./reserved-names.ts";
 import { type Token, tokensOf } from "./tokens.ts";
-import { ownText } from "../memory/own-text.ts";
+import { detachedText } from "../memory/detached-text.ts";
 
 export interface Statement {
   readonly text: string;
@@ -49,7 +49,7 @@ export function readStatements(text: string): readonly Statement[] {
   }
   const before = known.get(text);
   if (before !== undefined) return before;
-  const own = ownText(text);
+  const own = detachedText(text);
   const found = divide(own);
   if (text.length > maxKnownLength) return found;
   knownLength += text.length;
@@ -76,7 +76,7 @@ function divide(text: string): readonly Statement[] {
   if (filled.length === 0) return [{ text, tokens: tokensOf(text), kind: "read" }];
   return filled.map((list) => {
     const part = text.slice(list[0]?.start, list.at(-1)?.end);
-    const one = part.length === text.length ? text : ownText(part);
+    const one = part.length === text.length ? text : detachedText(part);
     const tokens = list[0]?.start === 0 ? list : tokensOf(one);
     return { text: one, tokens, kind: kindOf(tokens) };
   });
@@ -166,7 +166,7 @@ export function variesBesideDates(tokens: readonly Token[]): boolean {
   return tokens.some(({ kind, value }, at) => {
     if (kind === "other") return false;
     // The library's own conditions in triggers read the mode.
-    if (sources.test(value) || (isOwnName(value) && value !== "raft_watch_mode")) return true;
+    if (sources.test(value) || (isReservedName(value) && value !== "raft_watch_mode")) return true;
     return callsDate(tokens, at)
       ? timesOf(tokens, at).length === 0
       : functions.has(value) && tokens[at + 1]?.key === "(";

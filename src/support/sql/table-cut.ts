@@ -10,7 +10,7 @@
 import { type Exact, insertExact, joined, maxValues, readExact } from "./exact.ts";
 import type { Value } from "./insert-rows.ts";
 import type { Sql } from "./sql.ts";
-import { notesTable } from "./own-names.ts";
+import { notesTable } from "./reserved-names.ts";
 import { compareKey, differs, listed, mentionOfRow, quoted, type TableShape, toRead } from "./table-shape.ts";
 import { fittingRows, readSizes, sizeOfRow } from "./key-ranges.ts";
 

@@ -13,7 +13,7 @@ import { type Affinity, affinityOf, type Exact, joined, placeholderOf, type Read
 import type { Value } from "./insert-rows.ts";
 import { folded, type Token, tokensOf } from "./tokens.ts";
 import type { Sql } from "./sql.ts";
-import { isLocalName } from "./own-names.ts";
+import { isLocalName } from "./reserved-names.ts";
 
 export interface TableShape {
   readonly name: string;

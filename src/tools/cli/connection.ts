@@ -13,7 +13,7 @@ import { parseJsonWith } from "../../client/base/json.ts";
 import { EtcdStore } from "./etcd/etcd-store.ts";
 import { CliError, exitCode } from "./exit.ts";
 import { networkFailure } from "./network/failure.ts";
-import { withOwnWords } from "./own-words.ts";
+import { withCliTerms } from "./cli-terms.ts";
 import { proxyFor } from "./network/proxy.ts";
 import { restoreCommandOf } from "./restore/advised-command.ts";
 import { parseResponse } from "./raft-json.ts";
@@ -226,7 +226,7 @@ export class Connection {
     const isUnanswered = !this.isOurs && ["unreachable", "unexpected_response", "timeout"].includes(error.code);
     const cause = isUnanswered ? networkFailure(url, error) : undefined;
     if (cause !== undefined) return new RaftError(error.code, cause, error);
-    if (messageOf(error) !== needsToken) return withOwnWords(error, { restore: (term) => restoreCommandOf(term, url) });
+    if (messageOf(error) !== needsToken) return withCliTerms(error, { restore: (term) => restoreCommandOf(term, url) });
     const isGiven = this.settings.token !== undefined;
     return new RaftError(
       error.code,

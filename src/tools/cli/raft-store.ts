@@ -43,7 +43,7 @@ import type {
 } from "./store.ts";
 import { behind } from "./store.ts";
 import { compacted, watchedHistory } from "./watched-history.ts";
-import { withOwnWords } from "./own-words.ts";
+import { withCliTerms } from "./cli-terms.ts";
 
 export interface RaftServer {
   readonly client: RaftClient;
@@ -119,7 +119,7 @@ export class RaftStore implements Store {
       // Most commands send a transaction of one operation. Their user has written no transaction, so its path, such as
       // `success[0].put.`, is removed from the message.
       if (txn.if !== undefined || txn.success?.length !== 1) throw error;
-      throw withOwnWords(error, { field: ({ text: path }) => path.replace(/^success\[0\]\.\w+\./, "") });
+      throw withCliTerms(error, { field: ({ text: path }) => path.replace(/^success\[0\]\.\w+\./, "") });
     }
   }
 

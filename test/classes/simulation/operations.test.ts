@@ -16,7 +16,7 @@ import { Application, nodes } from "./application.ts";
 import { serviceUrl } from "./generated.ts";
 import { Watcher } from "./watcher.ts";
 import { concatenate } from "../../../src/support/bytes/records.ts";
-import { exportPrefix } from "../../../src/support/sql/own-names.ts";
+import { exportPrefix } from "../../../src/support/sql/reserved-names.ts";
 import { dropAll } from "../../../src/support/sql/table-shape.ts";
 
 const former = await loadReplicated("75fb1e0");

@@ -6,7 +6,7 @@ import { MachineSnapshots } from "../../../src/machines/snapshot/machine-snapsho
 import type { SqlSnapshots } from "../../../src/node/snapshot/sql-snapshots.ts";
 import { simpleConfiguration } from "../../../src/raft/configuration.ts";
 import { isVirtual } from "../../../src/support/sql/definitions.ts";
-import { keptResultsTable } from "../../../src/support/sql/own-names.ts";
+import { keptResultsTable } from "../../../src/support/sql/reserved-names.ts";
 import { readSchema } from "../../../src/support/sql/table-shape.ts";
 import type { Sql } from "../../../src/support/sql/sql.ts";
 import type { StateMachine } from "../../../src/node/state-machine.ts";

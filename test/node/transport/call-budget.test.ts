@@ -188,7 +188,7 @@ test("an object can cancel its calls to itself, and no others, and their own sig
   const aborted = (): string[] => Object.keys(signals).filter((url) => signals[url]?.aborted);
   late.abort();
   expect(aborted()).toEqual(["late"]);
-  budget.cancelOwnCalls();
+  budget.cancelNestedCalls();
   expect([aborted(), Object.keys(signals).length]).toEqual([["late", "own"], 3]);
 });
 

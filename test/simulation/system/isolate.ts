@@ -60,7 +60,7 @@ export class Isolate implements Callee, Server {
 
   private async fetch(request: VirtualRequest): Promise<VirtualResponse> {
     Object.assign(request, { cf: this.cf });
-    const context = this.isEmbedded ? ownContext : platformContext;
+    const context = this.isEmbedded ? instanceContext : platformContext;
     return (await this.app.fetch(
       request as unknown as Request,
       variablesOf(this.app, this.env),
@@ -76,10 +76,10 @@ export class Isolate implements Callee, Server {
 }
 
 /** Without the rules of the network, work continues after its request until its isolate ends. */
-const ownContext = {
+const instanceContext = {
   waitUntil: (work: Promise<unknown>) => currentRequest.waitUntil(work),
   passThroughOnException: () => {},
 } as unknown as ExecutionContext;
-export const platformContext = Object.create(ownContext, {
+export const platformContext = Object.create(instanceContext, {
   [Symbol.toStringTag]: { value: "ExecutionContext" },
 }) as ExecutionContext;

@@ -2,7 +2,7 @@
 
 import { beforeEach, describe, expect, onTestFinished, test, vi } from "vitest";
 import { maxLagBytes } from "../../../src/store/service/watch/watch-feed.ts";
-import { freeStreams, maxOwnStreams, streamBytes } from "../../../src/store/service/watch/stream-slots.ts";
+import { freeStreams, maxSingleStreams, streamBytes } from "../../../src/store/service/watch/stream-slots.ts";
 import { methods } from "../../../src/store/etcd/methods.ts";
 import { maxBufferedBytes } from "../../../src/store/etcd/services/watch-session.ts";
 import type { StreamMethod } from "../../../src/store/etcd/method.ts";
@@ -294,15 +294,15 @@ describe("several watches on one stream", () => {
 describe("many watches on one stream", () => {
   /** A stream whose further watches share a feed. The first of them has the id 100. */
   async function crowded(...requests: readonly object[]): Promise<{ client: Client; feed: FakeStream }> {
-    const own = Array.from({ length: maxOwnStreams }, () => create({ key: base64("own") }));
+    const own = Array.from({ length: maxSingleStreams }, () => create({ key: base64("own") }));
     const client = new Client(...own, ...requests.map((more, at) => create({ watch_id: 100 + at, ...more })));
     await client.next(own.length + requests.length);
-    return { client, feed: client.watches.streams[maxOwnStreams]! };
+    return { client, feed: client.watches.streams[maxSingleStreams]! };
   }
 
   test("are created with a few calls: 1,000 share one stream and at most three reads", async () => {
     const { client, feed } = await crowded(...Array.from({ length: 1000 }, () => ({})));
-    expect(client.watches.streams).toHaveLength(maxOwnStreams + 1);
+    expect(client.watches.streams).toHaveLength(maxSingleStreams + 1);
     expect(client.watches.reads).toBeLessThanOrEqual(3);
     expect(feed.request).toMatchObject({ key: new Uint8Array(0), rangeEnd: Uint8Array.of(0) });
     client.controller.abort();
@@ -328,7 +328,7 @@ describe("many watches on one stream", () => {
     expect(await client.next(2)).toMatchObject([{ created: true }, { events: [{ kv: { mod_revision: "7" } }] }]);
     client.send(create({ watch_id: 201, start_revision: 3 }));
     await client.next(1);
-    const own = client.watches.streams[maxOwnStreams + 1]!;
+    const own = client.watches.streams[maxSingleStreams + 1]!;
     own.write(eventsAt(4, "a"), eventsAt(6, "a"));
     expect(await client.next(2)).toMatchObject([
       { watch_id: "201", events: [{ kv: { mod_revision: "4" } }, { kv: { mod_revision: "6" } }] },
@@ -339,11 +339,12 @@ describe("many watches on one stream", () => {
 
   test("catch up a few at a time, and all in the end", async () => {
     const budget = useBudget();
-    const { client } = await crowded(...Array.from({ length: maxOwnStreams + 3 }, () => ({ start_revision: 3 })));
-    const behind = (): FakeStream[] => client.watches.streams.slice(maxOwnStreams + 1).filter(({ closed }) => !closed);
-    expect(behind()).toHaveLength(maxOwnStreams);
-    expect(budget.usedBytes("streams")).toBe(2 * (maxOwnStreams - freeStreams) * streamBytes);
-    for (const count of [maxOwnStreams, 3]) {
+    const { client } = await crowded(...Array.from({ length: maxSingleStreams + 3 }, () => ({ start_revision: 3 })));
+    const behind = (): FakeStream[] =>
+      client.watches.streams.slice(maxSingleStreams + 1).filter(({ closed }) => !closed);
+    expect(behind()).toHaveLength(maxSingleStreams);
+    expect(budget.usedBytes("streams")).toBe(2 * (maxSingleStreams - freeStreams) * streamBytes);
+    for (const count of [maxSingleStreams, 3]) {
       await vi.waitUntil(() => behind().length === count, patience);
       for (const stream of behind()) stream.write(eventsAt(5, "a"));
       expect(await client.next(count)).toHaveLength(count);
@@ -396,9 +397,9 @@ describe("many watches on one stream", () => {
   test("of a caller with rights to some keys share a feed of those keys alone", async () => {
     const client = new Client();
     Object.assign(client.watches.call.target, { access: { reads: [{ from: "a", to: "c" }] } });
-    client.send(...Array.from({ length: maxOwnStreams + 2 }, () => create()), create({ key: base64("x") }));
-    await client.next(maxOwnStreams + 3);
-    expect(client.watches.streams.slice(maxOwnStreams).map(({ request }) => request)).toMatchObject([
+    client.send(...Array.from({ length: maxSingleStreams + 2 }, () => create()), create({ key: base64("x") }));
+    await client.next(maxSingleStreams + 3);
+    expect(client.watches.streams.slice(maxSingleStreams).map(({ request }) => request)).toMatchObject([
       { key: Uint8Array.of(97), rangeEnd: Uint8Array.of(99) },
       { key: Uint8Array.of(120), rangeEnd: null },
     ]);
@@ -486,7 +487,7 @@ describe("a progress request", () => {
     expect(await client.next(1)).toEqual([{ revision: 5, created: true }]);
   });
 
-  test.each([1, 2 * maxOwnStreams])("gets the store's revision although %i watches are quiet", async (quiet) => {
+  test.each([1, 2 * maxSingleStreams])("gets the store's revision although %i watches are quiet", async (quiet) => {
     const app = new EtcdApp();
     const { readable, writable } = new TransformStream<string, string>();
     const writer = writable.getWriter();

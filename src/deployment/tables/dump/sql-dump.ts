@@ -8,7 +8,7 @@
 import { plainTrigger } from "../../../classes/tables/fence.ts";
 import { valuesTable } from "../../../classes/tables/stored-values.ts";
 import type { Definition } from "../../../support/sql/definitions.ts";
-import { isLocalName, isShownName } from "../../../support/sql/own-names.ts";
+import { isLocalName, isShownName } from "../../../support/sql/reserved-names.ts";
 import type { RowBlock } from "../../../support/sql/page-codec.ts";
 import { listed, quoted } from "../../../support/sql/table-shape.ts";
 import { folded, tokensOf } from "../../../support/sql/tokens.ts";

@@ -24,7 +24,7 @@ import type { disputePath } from "../../../node/protocol/disputes.ts";
 import type { transferPath } from "../../../node/protocol/machine-exports.ts";
 import { parseJson } from "../../../support/json/json.ts";
 import type { DeletedRefusal, memberRecord } from "../../../node/protocol/membership.ts";
-import { isOwnLimit, type PlatformRefusal, platformRefusalOf } from "../../../node/protocol/platform-refusals.ts";
+import { isCallerLimit, type PlatformRefusal, platformRefusalOf } from "../../../node/protocol/platform-refusals.ts";
 import { readStatus } from "../../../node/protocol/read-status.ts";
 import type { tablesPath } from "../../../node/protocol/tables.ts";
 import type { Location } from "../../../support/platform/distances.ts";
@@ -259,6 +259,6 @@ export function readError(error: unknown): Exclude<CallResult, { kind: "answer" 
     reason: "unreachable",
     error: error.message,
     platform,
-    ...(isOwnLimit(platform) && { isOfSender: true }),
+    ...(isCallerLimit(platform) && { isOfSender: true }),
   };
 }

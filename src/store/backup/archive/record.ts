@@ -21,7 +21,7 @@ import { type Backup, lastOf } from "./backup.ts";
 import { CompressedExport } from "../export/compressed-export.ts";
 import { entryOf } from "../format/entry.ts";
 import { lifetimeOf, RevisionReader } from "../export/export.ts";
-import { hasLastState } from "./own-state.ts";
+import { hasLastState } from "./lineage.ts";
 import { askLeader, type Present } from "./present.ts";
 import { recordRenewals } from "./renewals.ts";
 

@@ -27,7 +27,7 @@ import { deploymentOf, isOfOtherDeployment, withoutLaterDeployments } from "./de
 import { expireAll, groupsWithFiles, readStoreHorizonMs } from "./expiry.ts";
 import { markSaved } from "./marks.ts";
 import { openArchive, readEpoch } from "./open-archive.ts";
-import { hasLastState, isOfLostGroup, nodeHasLastState } from "./own-state.ts";
+import { hasLastState, isOfLostGroup, nodeHasLastState } from "./lineage.ts";
 import { type BackupPlan, planInForce } from "../../../group/backups/backup-plan.ts";
 import { dayMs } from "../../../group/backups/horizon.ts";
 import { isPlanned } from "../../service/planned-groups.ts";

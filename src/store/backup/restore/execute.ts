@@ -28,7 +28,7 @@ import { BackupState } from "./backup-state.ts";
 import { isOfOtherDeployment, withoutLaterDeployments } from "../archive/deployment.ts";
 import { type RestorePlan, takesNewest } from "./plan.ts";
 import { unlessLost } from "./point-checks.ts";
-import { isOfLostGroup } from "../archive/own-state.ts";
+import { isOfLostGroup } from "../archive/lineage.ts";
 import { backUpPendingChanges, betweenBackups, openOwnArchive } from "./pending-changes.ts";
 import { askLeader, readStampMs } from "../archive/present.ts";
 import { Restore, type RestoreOptions, type RestoreResult } from "./restore.ts";

@@ -12,7 +12,7 @@ import type { StoreClient } from "../../service/store.ts";
 import type { Archive } from "../archive/archive.ts";
 import { withoutLaterDeployments } from "../archive/deployment.ts";
 import { openArchive } from "../archive/open-archive.ts";
-import { hasLastState } from "../archive/own-state.ts";
+import { hasLastState } from "../archive/lineage.ts";
 import { backUp } from "../archive/schedule.ts";
 import type { ErrorMessage } from "../../../group/base/advice.ts";
 

@@ -15,7 +15,7 @@ import type { Archive } from "../archive/archive.ts";
 import { type Backup, lastOf, type Moment } from "../archive/backup.ts";
 import { isOfOtherDeployment, isOfRival, withoutLaterDeployments } from "../archive/deployment.ts";
 import { findMoment, hasRevision, isBeyond, type WantedMoment } from "./restore-point.ts";
-import { isOfLostGroup } from "../archive/own-state.ts";
+import { isOfLostGroup } from "../archive/lineage.ts";
 import { type Present, readPresent } from "../archive/present.ts";
 import { recordChanges } from "../archive/record.ts";
 import { term } from "../../model/terms.ts";

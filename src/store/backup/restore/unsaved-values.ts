@@ -13,7 +13,7 @@ import { plural } from "../../../support/format.ts";
 import { Deadline, pause } from "../../../support/time/time.ts";
 import { otherBackupText } from "../archive/archive.ts";
 import { isOfOtherDeployment } from "../archive/deployment.ts";
-import { isOfLostGroup } from "../archive/own-state.ts";
+import { isOfLostGroup } from "../archive/lineage.ts";
 import { backUpPendingChanges, makeFirstBackup } from "./pending-changes.ts";
 import { type RestorePlan, takesNewest } from "./plan.ts";
 import type { Restore } from "./restore.ts";

@@ -11,8 +11,8 @@ import { pause } from "../../../support/time/time.ts";
 import type { ApiError } from "../../../group/base/errors.ts";
 import type { Position } from "../../../group/routing/transport/node-call.ts";
 import type { StoreClient } from "../store.ts";
-import { OwnLease } from "./own-lease.ts";
-import { type Entered, type OwnWait, Place, type WaiterLease } from "./place.ts";
+import { RequestLease } from "./request-lease.ts";
+import { type Entered, type RequestWait, Place, type WaiterLease } from "./place.ts";
 import type { WaitQueue } from "./wait-queue.ts";
 import type { QueuePosition, Waiter } from "./waiter.ts";
 import { storeRefusal } from "../refusals.ts";
@@ -81,7 +81,7 @@ async function tryOrWait(queue: WaitQueue, request: AcquireRequest): Promise<Acq
       const last = await place.wait(
         waiter,
         waitMs,
-        isOwn ? ownWait(queue, waiter, lease.ttlMs, queuePosition) : undefined,
+        isOwn ? requestWait(queue, waiter, lease.ttlMs, queuePosition) : undefined,
       );
       if (last === undefined) throw leaseEnded();
       return acquiredOf(isOwn && last.ahead > 0 ? { ...last, waiter: undefined } : last);
@@ -106,9 +106,9 @@ async function refresh(queue: WaitQueue, waiter: Waiter, entered: Entered): Prom
   return txn.succeeded;
 }
 
-function ownWait(queue: WaitQueue, waiter: Waiter, ttlMs: number, entered: QueuePosition): OwnWait {
+function requestWait(queue: WaitQueue, waiter: Waiter, ttlMs: number, entered: QueuePosition): RequestWait {
   const end = new AbortController();
-  const lease = new OwnLease(queue, waiter, ttlMs, (denial) => end.abort(denial ?? leaseEnded()));
+  const lease = new RequestLease(queue, waiter, ttlMs, (denial) => end.abort(denial ?? leaseEnded()));
   return { lease, ended: end.signal, entered };
 }
 

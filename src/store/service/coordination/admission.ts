@@ -12,7 +12,7 @@ import { oneKey } from "../../model/operations.ts";
 import { pause } from "../../../support/time/time.ts";
 import { ApiError, ignoring } from "../../../group/base/errors.ts";
 import { openWatch, type StoreWatch } from "../watch/store-watch.ts";
-import type { OwnLease } from "./own-lease.ts";
+import type { RequestLease } from "./request-lease.ts";
 import type { WaitQueue } from "./wait-queue.ts";
 import type { QueueMoment, Rank, Waiter } from "./waiter.ts";
 
@@ -35,7 +35,7 @@ const leaderOpeningMs = 1000;
 export async function untilFirst(
   queue: WaitQueue,
   waiter: Waiter,
-  own: OwnLease | undefined,
+  own: RequestLease | undefined,
   signal: AbortSignal,
 ): Promise<(QueueMoment & { readonly isFresh?: boolean }) | undefined> {
   const { token } = waiter;
@@ -51,7 +51,7 @@ export async function untilFirst(
     if (outcome === "gone") return undefined;
     if (outcome === undefined) {
       // Each waiter watches one key, so a deletion in a long queue wakes few clients. Far back, that is the key two
-      // places ahead. The waiter then wakes one handover early, in time to add the margin to its lease (see `OwnLease`)
+      // places ahead. The waiter then wakes one handover early, in time to add the margin to its lease (see `RequestLease`)
       // and to move its watch to the leader.
       const watched = oneKey((isNear ? previous : second).key);
       if (!(await awaitDeletions(queue, watched, rank, signal)) || own === undefined || rank.ahead > 1) continue;

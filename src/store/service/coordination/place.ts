@@ -19,7 +19,7 @@ import { ApiError, hasCode, notUnderstood } from "../../../group/base/errors.ts"
 import { type IdempotencyKey, nameOfWrite } from "../idempotency.ts";
 import { encodeWrite, isRefusal, outcomeIn, type Repetition, type StoreOutcome } from "../store.ts";
 import { enterWatch } from "../watch/store-watch.ts";
-import type { OwnLease } from "./own-lease.ts";
+import type { RequestLease } from "./request-lease.ts";
 import { isRankOf, untilAdmitted, untilFirst } from "./admission.ts";
 import type { WaitQueue } from "./wait-queue.ts";
 import { type QueueMoment, type QueuePosition, type Waiter, waiterOf } from "./waiter.ts";
@@ -83,8 +83,8 @@ export interface Entered extends QueueMoment {
 }
 
 /** The wait of a request that has created the lease of its waiter. */
-export interface OwnWait {
-  readonly lease: OwnLease;
+export interface RequestWait {
+  readonly lease: RequestLease;
   /** Aborted if the lease can no longer be renewed. The wait then throws the reason. */
   readonly ended: AbortSignal;
   /**
@@ -165,7 +165,7 @@ export class Place {
   }
 
   /** Waits until the place is admitted or the time is over. Returns undefined if the place no longer exists. */
-  async wait(waiter: Waiter, waitMs: number, own?: OwnWait): Promise<QueuePosition | undefined> {
+  async wait(waiter: Waiter, waitMs: number, own?: RequestWait): Promise<QueuePosition | undefined> {
     const { queue, signal } = this.request;
     const over = new AbortController();
     const timer = setTimeout(() => over.abort(new WaitTimeout("the wait has timed out")), waitMs);
@@ -197,7 +197,12 @@ export class Place {
    *
    * @param queuePosition undefined if the request has no outcome
    */
-  async finish(waiter: Waiter, queuePosition: QueuePosition | undefined, slot?: Slot, own?: OwnLease): Promise<void> {
+  async finish(
+    waiter: Waiter,
+    queuePosition: QueuePosition | undefined,
+    slot?: Slot,
+    own?: RequestLease,
+  ): Promise<void> {
     const steps = [
       this.isAdmitted(queuePosition) ? own?.dropMargin() : undefined,
       this.deleteIfUnused(waiter, queuePosition),
@@ -214,7 +219,7 @@ export class Place {
   private async awaitOutcome(
     waiter: Waiter,
     waitMs: number,
-    own: OwnLease | undefined,
+    own: RequestLease | undefined,
     signal: AbortSignal,
   ): Promise<WaitOutcome | undefined> {
     const { queue, slots } = this.request;
@@ -228,7 +233,7 @@ export class Place {
   /**
    * Finds the outcome of a wait that has timed out or was aborted. The place may have been admitted just before that.
    */
-  private async lastLook(waiter: Waiter, own: OwnWait | undefined): Promise<QueuePosition | undefined> {
+  private async lastLook(waiter: Waiter, own: RequestWait | undefined): Promise<QueuePosition | undefined> {
     const { queue, slots, stays, reconnects, signal } = this.request;
     if (signal.aborted && reconnects) return undefined;
     try {

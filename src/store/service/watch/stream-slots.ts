@@ -2,7 +2,7 @@
 
 import { isolate } from "../../../support/memory/memory.ts";
 
-export const maxOwnStreams = 32;
+export const maxSingleStreams = 32;
 /** This many streams of each client need no share of the isolate's memory, so no client has to wait for another. */
 export const freeStreams = 4;
 /**
@@ -18,7 +18,7 @@ export class StreamSlots {
   /** Returns false if no slot is free. */
   tryTake(holder: object): boolean {
     const count = this.holders.size + 1;
-    if (count > maxOwnStreams || !this.share.fits(bytesOf(count))) return false;
+    if (count > maxSingleStreams || !this.share.fits(bytesOf(count))) return false;
     this.holders.add(holder);
     this.share.holdBeyond(0, bytesOf(count));
     return true;

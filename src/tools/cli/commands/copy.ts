@@ -7,7 +7,7 @@ import { contextOf, parseCount, reportChange, show, untilInterrupted } from "../
 import { CliError, exitCode, exitCodeOf, PartlyDone, messageOf } from "../exit.ts";
 import { plural } from "../../../support/format.ts";
 import { Progress } from "../terminal/progress.ts";
-import { withOwnWords } from "../own-words.ts";
+import { withCliTerms } from "../cli-terms.ts";
 
 interface CopyFlags {
   readonly prefix?: boolean;
@@ -91,5 +91,5 @@ function explain(error: unknown, isPrefix: boolean): unknown {
   if (error.ambiguous && "keys" in error.facts) return new PartlyDone(error.code, messageOf(error), "");
   if (error.code !== "invalid_body") return error;
   const names: Readonly<Record<string, string>> = { to: "TO", key: "FROM", prefix: "FROM", revision: "--revision" };
-  return new CliError(messageOf(withOwnWords(error, { field: ({ text }) => names[text] ?? text })), exitCode.usage);
+  return new CliError(messageOf(withCliTerms(error, { field: ({ text }) => names[text] ?? text })), exitCode.usage);
 }

@@ -11,7 +11,7 @@ import type { Command } from "commander";
 import { type ForceOptions, type GroupState, RaftError, type Recovery } from "../../../client/index.ts";
 import { recoveryOf } from "../../../node/protocol/group-id.ts";
 import { commandFor, isBoundName } from "../../../group/base/group-name.ts";
-import { withoutTerms } from "../own-words.ts";
+import { withoutTerms } from "../cli-terms.ts";
 import { type Context, contextOf, reportChange } from "../context.ts";
 import { CliError, exitCode, messageOf } from "../exit.ts";
 import { confirm } from "../input.ts";

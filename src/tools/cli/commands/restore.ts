@@ -15,7 +15,7 @@ import { type Command, Option } from "commander";
 import { type ImportResult, RaftError } from "../../../client/index.ts";
 import { parsePartition } from "../../../client/base/partition-name.ts";
 import { partitionIndex } from "../../../client/base/partitions.ts";
-import { withoutTerms } from "../own-words.ts";
+import { withoutTerms } from "../cli-terms.ts";
 import { type Context, contextOf, parseCount, parseLifetime, parseName, reportChange } from "../context.ts";
 import { CliError, exitCode, messageOf } from "../exit.ts";
 import { withFile } from "../files/paths.ts";

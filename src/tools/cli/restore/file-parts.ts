@@ -13,7 +13,7 @@ import { compareBytes } from "../../../support/bytes/compare.ts";
 import { type ImportResult, RaftError } from "../../../client/index.ts";
 import { ApiError } from "../../../group/base/errors.ts";
 import type { RestoreFlags } from "../commands/backup-file.ts";
-import { inOwnWords, lossesIn } from "../own-words.ts";
+import { inCliTerms, lossesIn } from "../cli-terms.ts";
 import { lossesJson, statementOf } from "../../../store/http/advice.ts";
 import { contentBytesOf } from "../grpc/snapshot-file.ts";
 import { formatBytes } from "../../../support/format.ts";
@@ -88,7 +88,7 @@ export class FileParts {
       }
     } catch (error) {
       if (!(error instanceof ApiError)) throw error;
-      throw new RaftError(error.code, inOwnWords(statementOf((door) => error.messageIn(door))));
+      throw new RaftError(error.code, inCliTerms(statementOf((door) => error.messageIn(door))));
     }
     yield partOf(at, lines);
   }

@@ -20,7 +20,7 @@ import { Attempts } from "./attempts.ts";
 import { withConverted } from "./etcd-snapshot.ts";
 import { headOf } from "./file-bytes.ts";
 import { FileParts, type KeySpan, overlap, partBytes } from "./file-parts.ts";
-import { withOwnWords } from "../own-words.ts";
+import { withCliTerms } from "../cli-terms.ts";
 
 /**
  * The warning after Ctrl-C. The server notices a closed connection only when it has read all that was sent, and goes on
@@ -145,7 +145,7 @@ class FileRestore {
       this.context.connection.administer((admin) =>
         admin.importKeys(body, { ...part, ...options }).catch((error: unknown) => {
           // The server counts only the keys of this part.
-          throw error instanceof RaftError ? withOwnWords(error, { imported: () => "" }) : error;
+          throw error instanceof RaftError ? withCliTerms(error, { imported: () => "" }) : error;
         }),
       );
   }

@@ -2,7 +2,7 @@
 
 import type { ImportResult } from "../../../client/index.ts";
 import type { RestoreFlags } from "../commands/backup-file.ts";
-import { withoutTerms } from "../own-words.ts";
+import { withoutTerms } from "../cli-terms.ts";
 import { type Context, reportChange } from "../context.ts";
 import { CliError, exitCode } from "../exit.ts";
 import { plural } from "../../../support/format.ts";

@@ -7,7 +7,7 @@
  */
 
 import { type Env, readMembers } from "../../../support/settings/env.ts";
-import { withOwnBinding } from "../../../node/base/own-binding.ts";
+import { withPeerBinding } from "../../../node/base/peer-binding.ts";
 import type { NodeClass } from "../emulation.ts";
 import { depthHeader, namespaceOnNetwork } from "./calls.ts";
 import { CallSlots, type Context, contexts } from "./context.ts";
@@ -23,7 +23,7 @@ export function nodeOnNetwork(Node: NodeClass): NodeClass {
 
     constructor(given: DurableObjectState, env: Env, ctx = given) {
       const context = new ObjectContext(ctx, env);
-      const { RAFT_NODE: nodes } = withOwnBinding(ctx.id, env);
+      const { RAFT_NODE: nodes } = withPeerBinding(ctx.id, env);
       super(given, { ...env, RAFT_NODE: namespaceOnNetwork(nodes, () => context) }, ctx);
       this.#context = context;
     }

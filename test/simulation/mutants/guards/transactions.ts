@@ -4,7 +4,7 @@ import type { Guard } from "../guard-mutants.ts";
 
 const [queue, round] = ["update-queue", "update-round"];
 const [order, waits] = ["call-order", "waits"];
-const own = "own-calls";
+const own = "nested-calls";
 const [whole, hot, tokens] = ["transactions", "hot-key", "slow/repetitions"];
 
 export const guards: Readonly<Record<string, Guard>> = {

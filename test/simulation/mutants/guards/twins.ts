@@ -6,7 +6,7 @@ const stories = ["random-stories", "newest date"] as const;
 const oldest = ["random-stories", "oldest"] as const;
 
 export const guards: Readonly<Record<string, Guard>> = {
-  "listener reaches the next instance": ["class-host", "life && ownContext(ctx, life)", "life && ctx", ...stories],
+  "listener reaches the next instance": ["class-host", "life && instanceContext(ctx, life)", "life && ctx", ...stories],
   "deposed leader returns its result": [
     "life",
     "make: () => resolve(), refuse }",

@@ -5,7 +5,7 @@ import { runInNewContext } from "node:vm";
 import { expect, onTestFinished, test, vi } from "vitest";
 import { RequestMemory } from "../../../../src/store/http/body/request-memory.ts";
 import { observe } from "../../../../src/store/service/coordination/observe.ts";
-import { OwnLease } from "../../../../src/store/service/coordination/own-lease.ts";
+import { RequestLease } from "../../../../src/store/service/coordination/request-lease.ts";
 import { openWatch } from "../../../../src/store/service/watch/store-watch.ts";
 import { encodeWatchMessage } from "../../../../src/store/model/watch-codec.ts";
 import { isolate, requestBytes, watchBytes } from "../../../../src/support/memory/memory.ts";
@@ -13,7 +13,7 @@ import { isolate, requestBytes, watchBytes } from "../../../../src/support/memor
 function begin(waiters: number) {
   const keepAlive = vi.fn<() => Promise<never>>(() => new Promise(() => {}));
   const queue = { store: { keepAlive, target: { timeoutMs: 60_000 } } };
-  const leases = Array.from({ length: waiters }, () => new OwnLease(queue as never, {} as never, 3000, () => {}));
+  const leases = Array.from({ length: waiters }, () => new RequestLease(queue as never, {} as never, 3000, () => {}));
   onTestFinished(() => {
     for (const lease of leases) lease.stop();
   });

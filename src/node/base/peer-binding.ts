@@ -9,7 +9,7 @@ import { type Env, hasId, inJurisdiction, isNamespace, jurisdictionOf } from "..
 import { settingError } from "../../support/settings/setting-error.ts";
 
 /** Returns the environment with the binding of this object's class as `RAFT_NODE`. */
-export function withOwnBinding(id: DurableObjectId, env: Env): Env {
+export function withPeerBinding(id: DurableObjectId, env: Env): Env {
   const given: unknown = env.RAFT_NODE;
   // A subclass has wrapped the binding, as a local cluster does.
   if (typeof given === "object" && !isNamespace(given)) return env;

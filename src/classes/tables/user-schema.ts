@@ -6,17 +6,17 @@
  * `sqlite_schema` and `pragma_table_list`.
  */
 
-import { isOwnNameIn } from "../../support/sql/own-names.ts";
+import { isReservedNameIn } from "../../support/sql/reserved-names.ts";
 import { literal } from "../../support/sql/table-shape.ts";
 import { type Token, tokensOf } from "../../support/sql/tokens.ts";
 import type { Statement } from "../../support/sql/statement.ts";
 
 /** Returns the text of a statement that finds the tables of the class only. */
 export function withClassTablesOnly(statement: Statement): string {
-  return withOwnTables(withOwnSchema(statement));
+  return withUserTables(withUserSchema(statement));
 }
 
-function withOwnSchema({ text, tokens, kind }: Statement): string {
+function withUserSchema({ text, tokens, kind }: Statement): string {
   const isSchema = (token?: Token): boolean =>
     token?.kind !== "string" && /^sqlite_(?:master|schema)$/.test(token?.value ?? "");
   const first = tokens.findIndex(({ key }) => !["explain", "query", "plan"].includes(key));
@@ -26,8 +26,8 @@ function withOwnSchema({ text, tokens, kind }: Statement): string {
     tokens.some((one) => one.kind !== "string" && one.value === name),
   );
   const columns = ["*", ...rowids.map((name) => `rowid AS ${name}`)].join(", ");
-  const own = `sqlite_schema AS (SELECT ${columns} FROM main.sqlite_schema WHERE NOT ${isOwnNameIn("name")}
-    AND NOT ${isOwnNameIn("tbl_name")}), sqlite_master AS (SELECT * FROM sqlite_schema)`;
+  const own = `sqlite_schema AS (SELECT ${columns} FROM main.sqlite_schema WHERE NOT ${isReservedNameIn("name")}
+    AND NOT ${isReservedNameIn("tbl_name")}), sqlite_master AS (SELECT * FROM sqlite_schema)`;
   const unqualified = tokens
     .flatMap(({ value, start }, at) =>
       value === "main" && tokens[at + 1]?.key === "." && isSchema(tokens[at + 2])
@@ -41,10 +41,10 @@ function withOwnSchema({ text, tokens, kind }: Statement): string {
 }
 
 /** For `PRAGMA table_list` and its function. */
-function withOwnTables(text: string): string {
+function withUserTables(text: string): string {
   if (!/table_list/i.test(text)) return text;
   const tokens = tokensOf(text);
-  const own = `WHERE NOT ${isOwnNameIn("name")}`;
+  const own = `WHERE NOT ${isReservedNameIn("name")}`;
   if (tokens[0]?.key === "pragma") {
     const listsAll = tokens.at(-1)?.value === "table_list" && (tokens.length === 2 || tokens.at(-2)?.key === ".");
     const schema = tokens.length === 2 ? "" : ` AND schema = ${literal(tokens[1]?.value ?? "")}`;

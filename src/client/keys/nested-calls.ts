@@ -43,7 +43,7 @@ const stragglersMs = 60_000;
 const alternatives = { "a transaction": "`tx` or `collection.in(tx)`", "`update`": "a transaction for several keys" };
 type Owner = keyof typeof alternatives;
 
-export class OwnCalls implements Scope {
+export class NestedCalls implements Scope {
   /** The error of the first write. The run fails with it, even if the function has caught it. */
   refusal: RaftError | undefined;
   readonly #server: Server;
@@ -83,7 +83,7 @@ export class OwnCalls implements Scope {
   /** Call it where a write begins. Later steps of a client with `stream` may run in the context of another call. */
   static refuseWrite(server: Server): void {
     for (const scope of openScopes()) {
-      if (!(scope instanceof OwnCalls) || !mayBeSameGroup(scope.#server, server)) continue;
+      if (!(scope instanceof NestedCalls) || !mayBeSameGroup(scope.#server, server)) continue;
       throw (scope.refusal ??= invalid(
         `The function of ${scope.#owner} can't write through the client, because it may run again or fail. ` +
           `Use ${alternatives[scope.#owner]}, or make this call outside that function.`,
@@ -95,7 +95,7 @@ export class OwnCalls implements Scope {
   static noteReads(server: Server, reads: () => readonly Read[]): void {
     const logs = hasScopes()
       ? openScopes().map((scope) =>
-          scope instanceof OwnCalls && isSameGroup(scope.#server, server) ? scope.#log : undefined,
+          scope instanceof NestedCalls && isSameGroup(scope.#server, server) ? scope.#log : undefined,
         )
       : [sharedLogs.get(server)];
     for (const log of logs) if (log !== undefined && log.runs > 0) for (const read of reads()) log.add(read);

@@ -32,7 +32,7 @@ function refuse(): never {
 }
 
 /** Call it for each value that leaves a class, or that the library calls on its behalf. */
-export function unlessOwnStub<Value>(value: Value): Value {
+export function unlessUserStub<Value>(value: Value): Value {
   return isOfPlatform(value, "RpcStub") && !received.has(value as object) ? refuse() : value;
 }
 
@@ -40,7 +40,7 @@ export function unlessOwnStub<Value>(value: Value): Value {
  * Refuses the class's own calls of such stubs. The runtime invents the methods of a stub only if its prototypes have no
  * member of that name, and a proxy among them counts as having all (workerd, 2026-12).
  */
-export function watchOwnStubs(): void {
+export function watchUserStubs(): void {
   const prototype = prototypeOf("RpcStub");
   if (prototype === undefined || isWatching) return;
   isWatching = true;

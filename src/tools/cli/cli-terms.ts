@@ -7,7 +7,7 @@ import { restoreCommandOf } from "./restore/advised-command.ts";
 /** An empty text leaves the term out. */
 type Words = Readonly<Record<TermName, (term: Term) => string>>;
 
-const ownWords: Words = {
+const cliTerms: Words = {
   field: ({ text }) => text,
   flag: ({ subject }) => `--${subject.replaceAll("_", "-")}`,
   format: ({ subject }) => `--format ${subject}`,
@@ -25,19 +25,19 @@ const ownWords: Words = {
 };
 
 /** A term of a later release stays as it is. @param special the words that differ for this message */
-export function inOwnWords(statement: Statement, special: Partial<Words> = {}): string {
-  const words: Partial<Words> = { ...ownWords, ...special };
+export function inCliTerms(statement: Statement, special: Partial<Words> = {}): string {
+  const words: Partial<Words> = { ...cliTerms, ...special };
   return withWords(statement, (term) => words[term.name]?.(term) ?? term.text).message;
 }
 
-/** Like `inOwnWords`, for an error. The client may have put its own text around the server's message. */
-export function withOwnWords(error: RaftError, special?: Partial<Words>): RaftError {
+/** Like `inCliTerms`, for an error. The client may have put its own text around the server's message. */
+export function withCliTerms(error: RaftError, special?: Partial<Words>): RaftError {
   const message = messageOf(error);
   for (let inner: unknown = error; inner instanceof RaftError; inner = inner.cause) {
     const sent = statements.get(inner.facts) as Statement | undefined;
     if (sent === undefined || !message.includes(sent.message)) continue;
     const start = message.indexOf(sent.message);
-    const own = inOwnWords({ message, terms: sent.terms?.map((term) => ({ ...term, at: start + term.at })) }, special);
+    const own = inCliTerms({ message, terms: sent.terms?.map((term) => ({ ...term, at: start + term.at })) }, special);
     return own === message ? error : new RaftError(error.code, own, error);
   }
   return error;
@@ -48,8 +48,8 @@ export function withoutTerms<Result extends { readonly warning?: string; readonl
   sent: Result,
 ): { readonly result: Result; readonly warning: string; readonly losses: string[] } {
   const { warning_terms: terms, loss_terms: _, ...result } = sent as Result & ResultTerms;
-  const warning = inOwnWords({ message: sent.warning ?? "", terms });
-  return { result: result as unknown as Result, warning, losses: lossesIn(sent).map((loss) => inOwnWords(loss)) };
+  const warning = inCliTerms({ message: sent.warning ?? "", terms });
+  return { result: result as unknown as Result, warning, losses: lossesIn(sent).map((loss) => inCliTerms(loss)) };
 }
 
 export function lossesIn({

@@ -1,7 +1,7 @@
 /** Tests that no table of the library can pass for one of a class. */
 
 import { expect, test } from "vitest";
-import { isLocalName, isOwnName, refuseHidingNames } from "../../../src/support/sql/own-names.ts";
+import { isLocalName, isReservedName, refuseHidingNames } from "../../../src/support/sql/reserved-names.ts";
 import { readTree } from "../../harness/source-tree.ts";
 
 test("each table and index that the source creates is known as the library's", () => {
@@ -12,11 +12,11 @@ test("each table and index that the source creates is known as the library's", (
     ])
     .map(([, name = ""]) => name);
   expect(names.length).toBeGreaterThan(20);
-  expect(names.filter((name) => !isOwnName(name) || isLocalName(name) !== name.startsWith("raft_"))).toEqual([]);
+  expect(names.filter((name) => !isReservedName(name) || isLocalName(name) !== name.startsWith("raft_"))).toEqual([]);
 });
 
 test("a class can have names that only begin like them", () => {
-  expect(["raft_trips", "raft_logs", "replicated_orders"].filter(isOwnName)).toEqual([]);
+  expect(["raft_trips", "raft_logs", "replicated_orders"].filter(isReservedName)).toEqual([]);
 });
 
 test("no table or view can hide a pragma that the source reads", () => {

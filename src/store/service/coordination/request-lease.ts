@@ -28,7 +28,7 @@ const renewalBytes = 6 * 1024;
 const maxLoads = { second: 0.75, further: 0.25 } as const;
 
 /** Renews the lease of one waiter from its construction until `stop`. */
-export class OwnLease {
+export class RequestLease {
   private readonly queue: WaitQueue;
   private readonly waiter: Waiter;
   private readonly ttlMs: number;

@@ -57,13 +57,13 @@ const ofParts = new RegExp(`^(?:${partNames.join("|")})$`, "i");
 
 /** The table with the remembered results of a replicated object's calls. `exactlyOnce` keeps its results there too. */
 export const keptResultsTable = "replicated_calls";
-/** The view with the `StateRecord` of a user's state machine. With this prefix, 0.9.0 takes it for the node's own too. */
+/** The view with the `StateRecord` of a user's state machine. With this prefix, 0.9.0 treats it as local too. */
 export const stateRecordView = "raft_watch_state";
-/** The view in which a node of a user's state machine records its last backup. 0.9.0 takes it for the node's own too. */
+/** The view in which a node of a user's state machine records its last backup. 0.9.0 treats it as local too. */
 export const backupRecordView = "raft_watch_backup";
-/** The tables in which a node saves rows that a snapshot would erase begin with this. 0.9.0 takes them for the node's own too. */
+/** The tables in which a node saves rows that a snapshot would erase begin with this. 0.9.0 treats them as local too. */
 export const asidePrefix = "raft_watch_aside_";
-/** The table by which a node sees whether a deferred foreign key is violated. 0.9.0 takes it for the node's own too. */
+/** The table by which a node sees whether a deferred foreign key is violated. 0.9.0 treats it as local too. */
 export const keyProbeTable = "raft_watch_key_probe";
 /** The triggers with which a replicated object notes and repeats changes begin with this. */
 export const triggerPrefix = "raft_watch_on_";
@@ -88,7 +88,7 @@ export function isLocalName(name: string): boolean {
 }
 
 /** Whether a class must leave the table, index, view or trigger with this name alone. */
-export function isOwnName(name: string): boolean {
+export function isReservedName(name: string): boolean {
   return local.test(name) || ofParts.test(name);
 }
 
@@ -96,11 +96,11 @@ export function isOwnName(name: string): boolean {
 export function isShownName(name: string): boolean {
   if (name === "replicated_values" || name === "replicated_schedules") return true;
   // Rows that were set aside are the user's, and can be the only copy.
-  return !isOwnName(name) || name.startsWith(asidePrefix);
+  return !isReservedName(name) || name.startsWith(asidePrefix);
 }
 
-/** Returns an SQL condition that tests a column as `isOwnName` tests a name. */
-export function isOwnNameIn(column: string): string {
+/** Returns an SQL condition that tests a column as `isReservedName` tests a name. */
+export function isReservedNameIn(column: string): string {
   const names = [...localNames, ...partNames];
   const patterns = prefixes.map((prefix) => `${column} GLOB '${prefix}*'`);
   return `(${column} IN (${names.map((name) => `'${name}'`).join(", ")}) OR ${patterns.join(" OR ")})`;

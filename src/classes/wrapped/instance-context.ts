@@ -12,7 +12,7 @@ import { openIterator } from "../../support/sql/open-iterator.ts";
 import type { Life } from "./life.ts";
 
 /** @param ctx is shared by all instances, and finds their code by its async context */
-export function ownContext(ctx: DurableObjectState, life: Life): DurableObjectState {
+export function instanceContext(ctx: DurableObjectState, life: Life): DurableObjectState {
   const asOwner: InContext = (work) =>
     presentRun() === undefined || life.isOver ? runAs(life.unknownRun, work) : work();
   const { storage } = ctx;
