@@ -10,7 +10,7 @@ import { decodePage, encodePage } from "../../support/sql/page-codec.ts";
 import { copiedEffectId } from "../effects/effect-copies.ts";
 import { methodIn, partsOfQueue } from "../effects/stored-names.ts";
 import { effectsIn } from "./table-import.ts";
-import { type Page, pageOf } from "./table-pages.ts";
+import { type TransferPage, pageOf } from "./table-pages.ts";
 
 export const effectsTable = "replicated_effects";
 export const schedulesTable = { name: "replicated_schedules", key: ["id"], columns: ["id"] };
@@ -18,7 +18,7 @@ export const schedulesTable = { name: "replicated_schedules", key: ["id"], colum
 const maxListed = { facts: 100, message: 3 };
 
 /** Returns a function for the pages of one export, in their order. It returns the pages that take the place of each. */
-export function carryingEffects(): (page: Page) => readonly Page[] {
+export function carryingEffects(): (page: TransferPage) => readonly TransferPage[] {
   // The effects that maintenance has copied into the schedules continue without a choice.
   const copied = new Set<unknown>();
   return (page) => {
@@ -42,7 +42,7 @@ export class EffectList {
   count = 0;
   private readonly first: { readonly id: string; readonly target: string; readonly method: string | null }[] = [];
 
-  add(page: Page): void {
+  add(page: TransferPage): void {
     for (const { id, target, method } of effectsIn(page)) {
       if ((this.count += 1) > maxListed.facts) continue;
       this.first.push({ id, target: partsOfQueue(target).target, method: method === null ? null : methodIn(method) });

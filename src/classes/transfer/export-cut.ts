@@ -19,7 +19,7 @@ import type { Runner } from "../base/steps.ts";
 import { identityIn } from "../calls/ids.ts";
 import { exportedTables } from "./table-export.ts";
 import { contentOf, halfRestored } from "./table-import.ts";
-import { columnsOf, type Page, pageOf, type Row } from "./table-pages.ts";
+import { columnsOf, type TransferPage, pageOf, type Row } from "./table-pages.ts";
 import { classSchema, exportedSchema } from "./class-schema.ts";
 
 /** The name by which an export calls `ExportCut.answer`. No class can have a method of this name. */
@@ -31,12 +31,12 @@ export const cutMethod = "#cut";
  */
 export type CutRequest =
   | { readonly kind: "open" | "close"; readonly owner: string; readonly withEffects?: boolean }
-  | { readonly kind: "read"; readonly id: string; readonly rest: Page };
+  | { readonly kind: "read"; readonly id: string; readonly rest: TransferPage };
 
 export interface CutPages {
-  readonly pages: readonly Page[];
+  readonly pages: readonly TransferPage[];
   /** A page without rows, whose range is still to be read. */
-  readonly rest: Page | null;
+  readonly rest: TransferPage | null;
 }
 
 export interface OpenedCut {
@@ -143,7 +143,7 @@ export class ExportCut {
     for (const table of tables) this.cutOf(table).open();
   }
 
-  private read(id: string, rest: Page): CutPages {
+  private read(id: string, rest: TransferPage): CutPages {
     const cut = this.state()?.id === id && hasTable(this.sql, rest.table) ? this.cutOf(rest.table) : undefined;
     if (cut?.hasTriggers !== true) throw new Error(endedEarlyText);
     this.sql.exec(`UPDATE ${stateTable} SET read_ms = ?`, Date.now());
@@ -170,8 +170,8 @@ export class ExportCut {
 }
 
 /** @param like describes the columns */
-function readPages(cut: TableCut, like: Page, from: Row | null, budget: Budget): CutPages {
-  const pages: Page[] = [];
+function readPages(cut: TableCut, like: TransferPage, from: Row | null, budget: Budget): CutPages {
+  const pages: TransferPage[] = [];
   let after = from;
   while (budget.bytes > 0 && budget.rows > 0) {
     const { rows, bytes, done } = cut.read(sliceBytes);

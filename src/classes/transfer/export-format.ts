@@ -13,11 +13,11 @@ import { encodeValue } from "../codec/values.ts";
 import { exportFormats, FrameWriter } from "../../group/backups/export-frames.ts";
 import { type ExportHeader, readExportPages } from "./export-pages.ts";
 import { contentOf, exportedParts, inRestoreOrder } from "./table-import.ts";
-import type { Page } from "./table-pages.ts";
+import type { TransferPage } from "./table-pages.ts";
 
 export async function* encodeFrames(
   header: ExportHeader,
-  pages: AsyncIterable<Page>,
+  pages: AsyncIterable<TransferPage>,
 ): AsyncGenerator<Uint8Array, void> {
   const writer = new FrameWriter();
   yield Uint8Array.of(exportFormats.framed);
@@ -30,8 +30,8 @@ export async function* encodeFrames(
 export function decodeExport(
   source: Uint8Array | ReadableStream<Uint8Array>,
   onHeader: (header: ExportHeader) => void,
-): AsyncGenerator<Page, void> {
-  return readExportPages<Page>(source, onHeader, inRestoreOrder);
+): AsyncGenerator<TransferPage, void> {
+  return readExportPages<TransferPage>(source, onHeader, inRestoreOrder);
 }
 
 /** Reads both exports up to their first difference. */
@@ -55,7 +55,7 @@ export async function haveSamePages(
  * Yields the pages that take part in a comparison. It skips the library's empty tables, because a restore creates them
  * even if its export has none.
  */
-async function* comparedPages(source: ReadableStream<Uint8Array>): AsyncGenerator<Page, void> {
+async function* comparedPages(source: ReadableStream<Uint8Array>): AsyncGenerator<TransferPage, void> {
   for await (const page of decodeExport(source, () => undefined)) {
     if (!exportedParts.includes(page.table) || page.schema !== undefined || contentOf(page).rows.length > 0) yield page;
   }

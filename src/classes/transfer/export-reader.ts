@@ -3,7 +3,7 @@
 import { Backoff } from "../../support/time/time.ts";
 import { decodeExport } from "./export-format.ts";
 import type { ExportHeader } from "./export-pages.ts";
-import type { Page } from "./table-pages.ts";
+import type { TransferPage } from "./table-pages.ts";
 import { type ExportSource, openSource, WrongSource } from "../../group/backups/export-source.ts";
 
 /** How often in a row a stream may break without a new page. */
@@ -27,7 +27,7 @@ export class ExportReader {
     return this.header?.schema;
   }
 
-  async *read(): AsyncGenerator<Page, void> {
+  async *read(): AsyncGenerator<TransferPage, void> {
     yield* decodeExport(await openSource(this.source), (header) => {
       if ((this.header ??= header).id === header.id) return;
       throw new WrongSource("The source of the restore has returned another export than before.");
@@ -35,7 +35,7 @@ export class ExportReader {
   }
 
   /** Continues after a stream has broken, because to give up could leave the object half restored. */
-  async *readAgain(): AsyncGenerator<Page, void> {
+  async *readAgain(): AsyncGenerator<TransferPage, void> {
     const backoff = new Backoff(200, 5000);
     for (let [taken, breaks] = [0, 1]; ; breaks += 1) {
       try {

@@ -22,7 +22,7 @@ import {
   yieldAfterMs,
 } from "./export-cut.ts";
 import { encodeFrames } from "./export-format.ts";
-import type { Page } from "./table-pages.ts";
+import type { TransferPage } from "./table-pages.ts";
 
 type AskNode = (request: CutRequest) => Promise<unknown>;
 type NodeIndex = { readonly node: string; readonly index: number };
@@ -111,7 +111,7 @@ async function chooseNode(target: Target, at?: NodeIndex): Promise<AskNode> {
   };
 }
 
-async function* pagesOf({ id, tables }: OpenedCut, ask: AskNode): AsyncGenerator<Page, void> {
+async function* pagesOf({ id, tables }: OpenedCut, ask: AskNode): AsyncGenerator<TransferPage, void> {
   const carrying = carryingEffects();
   for (let { pages, rest } of tables) {
     yield* pages.flatMap(carrying);

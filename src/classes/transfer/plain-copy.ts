@@ -31,7 +31,7 @@ import {
   type ExportRequest,
 } from "./table-export.ts";
 import { contentOf, exportedParts } from "./table-import.ts";
-import type { Page } from "./table-pages.ts";
+import type { TransferPage } from "./table-pages.ts";
 
 export type PlainStorage = Pick<DurableObjectStorage, "kv" | "transactionSync" | "setAlarm" | "deleteAlarm"> & {
   readonly sql: Sql;
@@ -126,14 +126,14 @@ function store({ sql, kv }: PlainStorage, before: Progress, { read: ranges, rest
   return progress;
 }
 
-function putValues(kv: SyncKvStorage, page: Page): void {
+function putValues(kv: SyncKvStorage, page: TransferPage): void {
   for (const [key, value] of contentOf(page).rows) {
     if (typeof key !== "string") throw new TypeError("A key of put() is not valid Unicode, so it can't be moved.");
     kv.put(key, decodeValue(new Uint8Array(value as Uint8Array)));
   }
 }
 
-function insertRows(sql: Sql, table: string, page: Page): void {
+function insertRows(sql: Sql, table: string, page: TransferPage): void {
   const { columns, sequence } = page;
   const into = { table: quoted(table), columns: columns.map(quoted), insertion: "INSERT OR ABORT" } as const;
   insertExact(sql, into, contentOf(page).rows);

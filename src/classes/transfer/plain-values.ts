@@ -8,7 +8,7 @@
 import { encodeStored } from "../codec/values.ts";
 import { valuesTable } from "../tables/stored-values.ts";
 import { sliceBytes, sliceRows } from "../../support/sql/key-ranges.ts";
-import { type Page, pageOf, type Row } from "./table-pages.ts";
+import { type TransferPage, pageOf, type Row } from "./table-pages.ts";
 import type { TableShape } from "../../support/sql/table-shape.ts";
 
 export const valuesShape: TableShape = {
@@ -53,7 +53,7 @@ export function readValues(
   kv: SyncKvStorage,
   after: Row | null,
   upTo: Row | null,
-): { readonly page: Page; readonly last: Row | null } {
+): { readonly page: TransferPage; readonly last: Row | null } {
   const range = { ...(after && { startAfter: after[0] as string }), ...(upTo && { end: `${upTo[0] as string}\0` }) };
   const rows = new Map<string, Uint8Array>();
   let bytes = 0;

@@ -15,7 +15,7 @@ import type { Sql } from "../../support/sql/sql.ts";
 import { byPrimaryKey } from "../earlier-releases/portable-tables.ts";
 import { hasValues, readValues, valuesShape } from "./plain-values.ts";
 import type { TablePage } from "./table-import.ts";
-import { digestOf, type Page, pageOf, readPage, type Row } from "./table-pages.ts";
+import { digestOf, type TransferPage, pageOf, readPage, type Row } from "./table-pages.ts";
 import { hasOwnRows, rowsShapeOf } from "../tables/search-rows.ts";
 import { refuseShadowNames } from "../tables/watched-schema.ts";
 
@@ -143,7 +143,7 @@ export class TableCopy {
   }
 
   /** Returns the range as it was sent, or the whole table if it has to be sent again in another form. */
-  private async sendRange(range: Range, page: Page): Promise<Range> {
+  private async sendRange(range: Range, page: TransferPage): Promise<Range> {
     const { table, after, upTo } = range;
     try {
       await this.send({ ...page, table: table.name, copy: this.copy });

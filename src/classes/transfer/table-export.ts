@@ -15,7 +15,7 @@ import { shapeReader, type SchemaEntry, type TableShape } from "../../support/sq
 import type { Sql } from "../../support/sql/sql.ts";
 import { tableVersionIn } from "../base/replicated-class.ts";
 import { contentOf, exportedParts, inRestoreOrder } from "./table-import.ts";
-import { digestOf, type Page, pageOf, readPage } from "./table-pages.ts";
+import { digestOf, type TransferPage, pageOf, readPage } from "./table-pages.ts";
 import { identityIn } from "../calls/ids.ts";
 import { nextAlarmMs } from "../effects/schedules.ts";
 import { effectsTable } from "./carried-effects.ts";
@@ -26,7 +26,7 @@ export const exportMethod = "#export";
 
 export interface ExportRange {
   /** The table and the range of its keys, in the form of a page without rows. */
-  readonly bounds: Page;
+  readonly bounds: TransferPage;
   /** The digest of the rows that the caller has for this range. Null if it has none. */
   readonly digest: string | null;
 }
@@ -46,7 +46,7 @@ export interface ExportAnswer {
   readonly outline?: { readonly schema: readonly SchemaEntry[]; readonly alarmMs: number | null };
   readonly version: number;
   /** The ranges as they are divided now. `page` is null if the caller already has the present rows of that range. */
-  readonly read: readonly (ExportRange & { readonly page: Page | null })[];
+  readonly read: readonly (ExportRange & { readonly page: TransferPage | null })[];
   /** The ranges for which this answer has no space. */
   readonly rest: readonly ExportRange[];
 }

@@ -15,7 +15,7 @@ import { readFirstRows, refuseNullKeys, typesOf } from "../../support/sql/key-ra
 import type { TablePage } from "./table-import.ts";
 
 export type Row = readonly Exact[];
-export type Page = Omit<TablePage, "copy">;
+export type TransferPage = Omit<TablePage, "copy">;
 
 /** Returns the first page of a range. `last` is the key of its last row if the range has more. */
 export function readPage(
@@ -23,7 +23,7 @@ export function readPage(
   table: TableShape,
   after: Row | null,
   upTo: Row | null,
-): { readonly page: Page; readonly last: Row | null } {
+): { readonly page: TransferPage; readonly last: Row | null } {
   const { name, key, columns } = table;
   if (after === null) refuseNullKeys(sql, table);
   const { rows, hasMore } = readFirstRows(sql, table, after, upTo, toRead(table, columns));
@@ -34,7 +34,7 @@ export function readPage(
 }
 
 /** What the receiver of a page compares with its own table. */
-export function columnsOf(sql: Sql, table: TableShape): Pick<Page, "types" | "generated"> {
+export function columnsOf(sql: Sql, table: TableShape): Pick<TransferPage, "types" | "generated"> {
   const generated = [...table.affinities.keys()].filter((column) => !table.columns.includes(column));
   return { types: typesOf(sql, table, table.columns), generated };
 }
@@ -44,13 +44,13 @@ export function pageOf(
   after: Row | null,
   upTo: Row | null,
   rows: readonly Row[],
-): Page {
+): TransferPage {
   const bounds = [after, upTo].map((bound) => ({ table: "", columns: key, rows: bound === null ? [] : [bound] }));
   return { table: name, key, columns, exact: encodePage([...bounds, { table: "", columns, rows }], 0) };
 }
 
 /** Two hashes of 32 bits (FNV-1a), which begin with different numbers. */
-export function digestOf({ exact: bytes, sequence, schema }: Page): string {
+export function digestOf({ exact: bytes, sequence, schema }: TransferPage): string {
   let [one, other] = [0x811c_9dc5, 0x0f1e_2d3c];
   for (const byte of bytes) {
     one = Math.imul(one ^ byte, 0x0100_0193);

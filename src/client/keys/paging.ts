@@ -12,7 +12,7 @@ export const maxPageSize = 1000;
 
 type Paging = Pick<ListOptions, "maxEntries" | "pageSize" | "limit" | "cursor" | "revision">;
 
-interface Page {
+interface CursorPage {
   readonly entries: readonly unknown[];
   readonly cursor: string | null;
   readonly revision: number;
@@ -36,7 +36,7 @@ export function checkPaging({ maxEntries, pageSize }: Paging): void {
  *
  * @param optionsOf returns a checked copy of the caller's options. If it throws, the listing rejects
  */
-export function listing<Options extends Paging, Found extends Page>(
+export function listing<Options extends Paging, Found extends CursorPage>(
   optionsOf: () => Options,
   read: ReadPage<Options, Found>,
 ): Promise<Found> & AsyncIterable<Found["entries"][number]> {
@@ -53,7 +53,7 @@ export function listing<Options extends Paging, Found extends Page>(
   });
 }
 
-async function* entriesFrom<Options extends Paging, Found extends Page>(
+async function* entriesFrom<Options extends Paging, Found extends CursorPage>(
   first: Found,
   options: Options,
   read: ReadPage<Options, Found>,
@@ -76,7 +76,7 @@ async function* entriesFrom<Options extends Paging, Found extends Page>(
   }
 }
 
-async function pageOf<Options extends Paging, Found extends Page>(
+async function pageOf<Options extends Paging, Found extends CursorPage>(
   options: Options,
   read: ReadPage<Options, Found>,
 ): Promise<Found> {

@@ -9,7 +9,7 @@
 import { ByteReader, ByteWriter, MalformedError } from "../../support/bytes/records.ts";
 import type { InstallSnapshot, Message } from "../../raft/message.ts";
 import { decodeFrame, encodeFrame, type Frame, FrameVersionError } from "./frame.ts";
-import type { Page } from "../snapshot/snapshot-store.ts";
+import type { EncodedPage } from "../snapshot/snapshot-store.ts";
 
 const magic = 0xd12b;
 /** Incremented with every change that an older node could not read. */
@@ -23,7 +23,7 @@ export interface SnapshotPage {
   readonly sequence: number;
   /** The checksum of all pages up to this one. */
   readonly checksum: number;
-  readonly page: Page;
+  readonly page: EncodedPage;
 }
 
 /**
@@ -118,7 +118,7 @@ export function addChecksum(before: number, bytes: Uint8Array): number {
  * Continues a checksum with a page. The mark of the last page counts, too: without it an incomplete state would pass
  * for a complete one.
  */
-export function addPage(before: number, { bytes, done }: Page): number {
+export function addPage(before: number, { bytes, done }: EncodedPage): number {
   const sum = addChecksum(before, bytes);
   return done ? addChecksum(sum, lastMark) : sum;
 }

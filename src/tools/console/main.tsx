@@ -60,7 +60,7 @@ function Visit({ end }: { readonly end: () => void }): VNode | null {
   const shown = hasGroup ? route : { ...route, view: "groups" };
   return (
     <Renewal token={token} entry={entry} signIn={setToken}>
-      {(notice) => <Page route={shown} {...{ session, hasStore, hasGroup, notice, signOut }} />}
+      {(notice) => <RoutedPage route={shown} {...{ session, hasStore, hasGroup, notice, signOut }} />}
     </Renewal>
   );
 }
@@ -75,7 +75,7 @@ interface PageOptions {
   readonly signOut: () => void;
 }
 
-function Page({ session, route, hasStore, hasGroup, notice, signOut }: PageOptions): VNode {
+function RoutedPage({ session, route, hasStore, hasGroup, notice, signOut }: PageOptions): VNode {
   const { rights, group } = session;
   const isLive = useLoaded(() => hasStage(session), session.token).value === true;
   const found = useGroup(session, route.view, hasGroup && coversGroup(rights, group));

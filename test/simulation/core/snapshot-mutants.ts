@@ -1,6 +1,6 @@
 /** Mutants of sending and installing snapshots. */
 
-import type { Page } from "../../../src/node/snapshot/snapshot-store.ts";
+import type { EncodedPage } from "../../../src/node/snapshot/snapshot-store.ts";
 import { TableCut } from "../../../src/support/sql/table-cut.ts";
 import type { RaftLog } from "../../../src/raft/log.ts";
 import type { Snapshot } from "../../../src/raft/message.ts";
@@ -25,7 +25,7 @@ export const snapshotMutants: readonly Mutant[] = [
     adjust: withSnapshots,
     install: () =>
       patchMethod(MemorySnapshots.prototype, "readCut", (_self, [maxBytes], read) => {
-        return { ...(read(maxBytes) as Page), done: true };
+        return { ...(read(maxBytes) as EncodedPage), done: true };
       }),
   },
   {

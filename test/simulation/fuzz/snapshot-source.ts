@@ -5,7 +5,7 @@ import { KeyValueMachine } from "../../../src/store/machine/machine.ts";
 import type { CommandBody } from "../../../src/store/model/model.ts";
 import { putOperation } from "../../../src/store/model/operations.ts";
 import { addPage, emptyChecksum } from "../../../src/node/transport/snapshot-page.ts";
-import type { Page } from "../../../src/node/snapshot/snapshot-store.ts";
+import type { EncodedPage } from "../../../src/node/snapshot/snapshot-store.ts";
 import { SqlSnapshots } from "../../../src/node/snapshot/sql-snapshots.ts";
 import { simpleConfiguration } from "../../../src/raft/configuration.ts";
 import type { Snapshot } from "../../../src/raft/message.ts";
@@ -20,7 +20,7 @@ export const snapshot: Snapshot = {
 
 export interface Source {
   readonly sql: NodeSql;
-  readonly pages: readonly Page[];
+  readonly pages: readonly EncodedPage[];
 }
 
 const maxPageBytes = 300;
@@ -55,10 +55,10 @@ function bodies(): readonly CommandBody[] {
   ];
 }
 
-function pagesOf(sql: NodeSql, tables: readonly string[]): readonly Page[] {
+function pagesOf(sql: NodeSql, tables: readonly string[]): readonly EncodedPage[] {
   const snapshots = new SqlSnapshots(sql);
   snapshots.openCut("cut", "n1", snapshot, tables);
-  const pages: Page[] = [];
+  const pages: EncodedPage[] = [];
   for (let checksum = emptyChecksum; ;) {
     const page = snapshots.readCut(maxPageBytes);
     pages.push(page);

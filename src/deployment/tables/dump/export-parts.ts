@@ -10,7 +10,7 @@ import { tokensOf } from "../../../support/sql/tokens.ts";
 import type { DumpPart } from "./sql-dump.ts";
 
 /** The part of a `TablePage` that a dump needs. */
-interface Page {
+interface DumpPage {
   readonly table: string;
   readonly key: readonly string[];
   readonly columns: readonly string[];
@@ -59,7 +59,7 @@ export async function* machineParts(stream: ReadableStream<Uint8Array>): AsyncGe
 export async function* objectParts(open: OpenExport): AsyncGenerator<DumpPart, void> {
   let schema: readonly SchemaEntry[] | undefined;
   const defined = new Set<string>();
-  const pages = readExportPages<Page>(await open(), (header) => void ({ schema } = header));
+  const pages = readExportPages<DumpPage>(await open(), (header) => void ({ schema } = header));
   let isFirst = true;
   for await (const page of pages) {
     if (isFirst) {
@@ -81,7 +81,7 @@ const noDefinitions =
   "This export has rows, but no definitions. So the dump has no indexes, constraints, views, triggers or generated columns.";
 
 async function schemaBehindRows(open: OpenExport): Promise<readonly SchemaEntry[] | undefined> {
-  for await (const { schema } of readExportPages<Page>(await open(), () => undefined)) {
+  for await (const { schema } of readExportPages<DumpPage>(await open(), () => undefined)) {
     if (schema !== undefined) return schema;
   }
   return undefined;
@@ -98,7 +98,7 @@ function definitionsOf(schema: readonly SchemaEntry[]): readonly DumpPart[] {
 }
 
 /** Makes up a table that stores the values of this page unchanged. */
-function definitionFrom({ table, key, columns, types }: Page): Definition {
+function definitionFrom({ table, key, columns, types }: DumpPage): Definition {
   const declared = columns.flatMap((column, at) => {
     const [type = ""] = /^(?:INTEGER|TEXT|REAL)/.exec(types?.[at] ?? "") ?? [];
     const isRowid = column === "rowid" && key.join() === column && columns.length > 1;

@@ -42,7 +42,7 @@ export function lifetimeOf({ lease }: Item, terms: LeaseTerms | null, timeMs: nu
 
 const encoder = new TextEncoder();
 
-interface Page {
+interface EntryPage {
   readonly entries: readonly (readonly [Entry, Revisions])[];
   /** The last key, if more keys follow. */
   readonly next: Uint8Array | null;
@@ -78,7 +78,7 @@ export class RevisionReader {
   }
 
   /** Yields the keys that have `prefix` and come after `from`, each with its revisions and its remaining lifetime. */
-  async *pages(prefix: Uint8Array, from: Uint8Array | null = null): AsyncGenerator<Page, void> {
+  async *pages(prefix: Uint8Array, from: Uint8Array | null = null): AsyncGenerator<EntryPage, void> {
     for (let after = from, isFirst = true; isFirst || after !== null; isFirst = false) {
       const { items, next }: Found<"list"> = foundIn("list", await this.ask(pageOf(prefix, this.revision, after)));
       const leases = await readLeases(this.ask, items, this.revision, this.isAtCommit);

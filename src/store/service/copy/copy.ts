@@ -18,7 +18,7 @@ import { refuseEarlierRights } from "./revert.ts";
 import type { ErrorMessage } from "../../../group/base/advice.ts";
 
 /** The outcome of one page. Its counts do not include companions. */
-type Page = Tally & Pick<StoreOutcome<"txn">, "revision" | "position"> & { readonly warning?: ErrorMessage };
+type PageOutcome = Tally & Pick<StoreOutcome<"txn">, "revision" | "position"> & { readonly warning?: ErrorMessage };
 
 /**
  * Errors in the copy of the companions that become warnings. The keys have their new names by then, and a repetition
@@ -33,7 +33,7 @@ const refusals = [
   "precondition_failed",
 ] as const;
 
-export async function nextPage(store: StoreClient, copy: Copy, once: IdempotencyKey | null): Promise<Page> {
+export async function nextPage(store: StoreClient, copy: Copy, once: IdempotencyKey | null): Promise<PageOutcome> {
   if (copy.revision > 0) refuseEarlierRights(store);
   const deadline = new Deadline(store.target.timeoutMs);
   const companions = companionsOf(copy);
@@ -76,7 +76,7 @@ async function carry(
   store: StoreClient,
   [companions, ...later]: readonly Copy[],
   after: Uint8Array | null,
-): Promise<Partial<Page>> {
+): Promise<Partial<PageOutcome>> {
   if (companions === undefined) return {};
   const { from: prefix, revision } = companions;
   // A caller that may not copy the companions should get a warning only if some exist. So they are first looked up with

@@ -19,7 +19,7 @@ import { usePages } from "./pages.ts";
 import { type PastFolder, PutBackDialog } from "./put-back.tsx";
 import { reservedPrefix } from "./reserved.ts";
 import { KeyList } from "./selection.tsx";
-import { countFolder, deleteFolder, listFolder, listMore, type Page } from "./store.ts";
+import { countFolder, deleteFolder, listFolder, listMore, type FolderPage } from "./store.ts";
 
 export type Link = (to: {
   prefix?: string;
@@ -110,7 +110,7 @@ function Keys(options: FolderOptions): VNode | null {
 type FolderDialog = "copy" | "rename" | "delete" | "back" | null;
 
 interface ContentsOptions extends FolderOptions {
-  readonly page: Page;
+  readonly page: FolderPage;
   readonly dialog: FolderDialog;
   readonly setDialog: (dialog: FolderDialog) => void;
 }

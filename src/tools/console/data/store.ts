@@ -22,7 +22,7 @@ export interface Change extends Item {
   readonly type: "put" | "delete";
 }
 
-export interface Page {
+export interface FolderPage {
   readonly folders: readonly string[];
   readonly items: readonly Item[];
   readonly cursor: string | null;
@@ -39,7 +39,7 @@ export interface Listing {
 }
 
 /** Reads the first pages of a folder, all at one revision. */
-export async function listFolder(session: Session, listing: Listing, pages = 1): Promise<Page> {
+export async function listFolder(session: Session, listing: Listing, pages = 1): Promise<FolderPage> {
   let listed = await listPage(session, listing, null);
   for (let page = 1; page < pages && listed.cursor !== null; page += 1) {
     listed = await listMore(session, listing, listed);
@@ -48,7 +48,7 @@ export async function listFolder(session: Session, listing: Listing, pages = 1):
 }
 
 /** Adds the next page, at the revision of those before it. */
-export async function listMore(session: Session, listing: Listing, before: Page): Promise<Page> {
+export async function listMore(session: Session, listing: Listing, before: FolderPage): Promise<FolderPage> {
   const { revision = 0 } = listing;
   const next = await listPage(session, { ...listing, revision: revision || before.revision }, before.cursor);
   const [folders, items] = [
@@ -62,7 +62,7 @@ async function listPage(
   session: Session,
   { prefix, revision = 0, reverse = false }: Listing,
   cursor: string | null,
-): Promise<Page> {
+): Promise<FolderPage> {
   const page = await session.client.list({
     prefix: bytesOfName(prefix),
     // The store's own keys below `_raft/` are listed without folders, because each name there would be a folder with

@@ -1,6 +1,11 @@
 /** Sends and receives snapshots for a node with storage in memory. */
 
-import type { OutgoingSnapshot, Page, SnapshotStore, Staging } from "../../../../src/node/snapshot/snapshot-store.ts";
+import type {
+  OutgoingSnapshot,
+  EncodedPage,
+  SnapshotStore,
+  Staging,
+} from "../../../../src/node/snapshot/snapshot-store.ts";
 import type { Snapshot } from "../../../../src/raft/message.ts";
 import type { Cell, Cells } from "./cells.ts";
 
@@ -35,7 +40,7 @@ export class MemorySnapshots implements SnapshotStore {
     this.write("cut values", stateOf(this.cells));
   }
 
-  readCut(maxBytes: number): Page {
+  readCut(maxBytes: number): EncodedPage {
     const position = (this.read("cut") as StoredCut | null)?.position ?? 0;
     const values = (this.read("cut values") as readonly Named[] | null) ?? [];
     const page: Named[] = [];
@@ -67,7 +72,7 @@ export class MemorySnapshots implements SnapshotStore {
     this.write("staging", { cutId, snapshot, sequence: 0, checksum: 0, complete: false } satisfies Staging);
   }
 
-  stage({ bytes, done }: Page, checksum: number): void {
+  stage({ bytes, done }: EncodedPage, checksum: number): void {
     const staging = this.staging();
     if (staging === null || staging.complete) throw new Error("nothing is being received");
     this.cells.set(`staged ${staging.sequence}`, decoder.decode(bytes));

@@ -9,7 +9,7 @@ import { decodeValue } from "../../../../src/classes/codec/values.ts";
 import { valuesTable } from "../../../../src/classes/tables/stored-values.ts";
 import { decodeExport } from "../../../../src/classes/transfer/export-format.ts";
 import { contentOf } from "../../../../src/classes/transfer/table-import.ts";
-import type { Page } from "../../../../src/classes/transfer/table-pages.ts";
+import type { TransferPage } from "../../../../src/classes/transfer/table-pages.ts";
 import { scheduled } from "../../../../src/deployment/scheduled.ts";
 import { epochMs } from "../../system/timeline.ts";
 import { maps } from "../map.ts";
@@ -185,7 +185,7 @@ export async function inLanes(rooms: readonly Room[], work: (room: Room) => Prom
 }
 
 async function contentOfExport(bytes: Uint8Array): Promise<Content> {
-  const pages: Page[] = [];
+  const pages: TransferPage[] = [];
   for await (const page of decodeExport(bytes, () => {})) pages.push(page);
   const column = (table: string, name: string): unknown[] =>
     pages
