@@ -39,7 +39,7 @@ import { askGroups, type NodeSummary, reportAfterStart, summaryOf, type Surveyed
 import { classFindings } from "./class-findings.ts";
 
 /** What the nodes of a group have said. The monitor keeps it. */
-interface Report extends GroupIdentity {
+interface SurveyedState extends GroupIdentity {
   readonly format: number;
   readonly atMs: number;
   readonly quiescent: boolean;
@@ -57,7 +57,7 @@ interface Report extends GroupIdentity {
 interface Notes extends BackupNote {
   readonly group: string;
   readonly wakes?: number;
-  readonly report?: Report | undefined;
+  readonly report?: SurveyedState | undefined;
 }
 
 export interface Survey extends Pick<RegistrySurvey, "classes" | "hasGaps"> {
@@ -137,7 +137,7 @@ async function surveyStore(
     [...names]
       .filter((group) => notes.get(group)?.report?.stamp !== stampOf(group) || ageMs(group) >= maxAgeMs)
       .toSorted((one, other) => ageMs(other) - ageMs(one));
-  const askAll = (groups: readonly string[]): Promise<ReadonlyMap<string, Report | undefined>> =>
+  const askAll = (groups: readonly string[]): Promise<ReadonlyMap<string, SurveyedState | undefined>> =>
     askGroups(deadline, groups, (group) =>
       ask(cluster, deploymentTarget(env, group), stored === undefined ? null : stampOf(group), options),
     );
@@ -172,7 +172,7 @@ async function surveyStore(
   };
 }
 
-function missesNode(report: Report | undefined): boolean {
+function missesNode(report: SurveyedState | undefined): boolean {
   return report?.nodes.some(({ reachable }) => !reachable) ?? false;
 }
 
@@ -206,7 +206,7 @@ async function ask(
   target: Target,
   stamp: string | null,
   { visit }: SurveyOptions,
-): Promise<Report> {
+): Promise<SurveyedState> {
   const { report, unheard } = await findUnheardPeers(cluster, target, await reportAfterStart(cluster, target));
   const state = groupStateOf(report);
   const { quiescent, leader } = state;
@@ -243,7 +243,7 @@ async function promiseNotices(cluster: ClusterClient, target: Target, report: Gr
 function surveyed(
   env: Env,
   group: string,
-  report: Report,
+  report: SurveyedState,
   note: BackupNote | undefined,
   isSkipped: boolean,
 ): SurveyedGroup {

@@ -55,7 +55,7 @@ export function decodeStoreSize(text: string | null): StoreSize | null {
   return bytes === undefined || Number(limit) === 0 ? null : { bytes: Number(bytes), limit: Number(limit) };
 }
 
-interface Report {
+interface SizeReport {
   readonly size: StoreSize;
   /** When the first call failed since the last response. */
   readonly silentSinceMs: number | null;
@@ -68,7 +68,7 @@ interface Report {
  * is not silent.
  */
 export class PeerSizes {
-  private readonly reports = new Map<NodeId, Report>();
+  private readonly reports = new Map<NodeId, SizeReport>();
 
   /** Called with the header of a peer's response or snapshot. */
   heard(peer: NodeId, header: string | null): void {

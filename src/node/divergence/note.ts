@@ -49,7 +49,7 @@ export interface Check extends Part {
 }
 
 /** A node's answer to a check. */
-export interface Report extends Digest {
+export interface DigestReport extends Digest {
   readonly id: number;
   readonly term: number;
   /**
@@ -81,7 +81,7 @@ export interface Skip extends SkippedEntries {
 
 export interface Note {
   readonly check?: Check;
-  readonly report?: Report;
+  readonly report?: DigestReport;
   /** Whether the sender waits for a snapshot, because its state differs from the majority's or is deleted. */
   readonly isDivergent?: boolean;
   /** The dispute for which the sender refuses its callers. */
@@ -143,7 +143,7 @@ function isDispute(value: unknown): value is Dispute {
   return typeof from === "string" && isCount(work) && isCount(entry) && areIds;
 }
 
-function isReport(report: unknown): report is Report {
+function isReport(report: unknown): report is DigestReport {
   const { term, unchecked = "" } = fieldsIn(report);
   return isNumberedDigest(report) && isCount(term) && typeof unchecked === "string";
 }

@@ -13,7 +13,7 @@ import { partitionOf } from "./partition.ts";
 import { Search, type SearchLimits } from "./search.ts";
 import { shrink } from "./shrink.ts";
 
-export interface Report {
+export interface LinearizabilityReport {
   /** `unknown` if no part is violated, but the search gave up on one. */
   readonly verdict: "linearizable" | "violated" | "unknown";
   readonly operations: number;
@@ -31,7 +31,7 @@ export function checkLinearizability<State, Call, Answer>(
   model: Model<State, Call, Answer>,
   operations: readonly Operation<Call, Answer>[],
   limits: SearchLimits = defaultLimits,
-): Report {
+): LinearizabilityReport {
   const parts = partitionOf(operations, (call) => model.keysOf(call));
   const findings: string[] = [];
   let [violated, gaveUp, configurations] = [0, 0, 0];

@@ -2,7 +2,7 @@
 
 import type { RaftAdmin } from "../../client/administration/admin.ts";
 
-interface Report {
+interface ReportedSettings {
   readonly settings?: Readonly<Record<string, unknown>>;
 }
 
@@ -19,7 +19,7 @@ const timeoutMs = 3000;
 export async function repairWarning(admin: Pick<RaftAdmin, "request">, replacement: string): Promise<string | null> {
   const report = await admin
     .request("/v1/deployment/report", { timeoutMs })
-    .then((response): Promise<Report | null> => response.json())
+    .then((response): Promise<ReportedSettings | null> => response.json())
     .catch(() => null);
   if (report?.settings?.["RAFT_REPAIR"] === undefined) return null;
   return `Automatic repair is on, so removing a node and adding it again can leave one voter too many. To replace a node, use ${replacement}.`;

@@ -9,7 +9,7 @@
 
 import { firstGuardedRules } from "../../../raft/entry.ts";
 import type { Raft } from "../../../raft/raft.ts";
-import type { Report } from "../note.ts";
+import type { DigestReport } from "../note.ts";
 
 /**
  * The longest time that commands wait for peers that can't compare their states yet. It is half of a call's default
@@ -20,7 +20,7 @@ const maxAwaitedMs = 5000;
 export interface CheckOutcome {
   /** The version of the leader's digest. Empty if it has none. */
   readonly version: string;
-  readonly reports: readonly Report[];
+  readonly reports: readonly DigestReport[];
   readonly hasMajority: boolean;
   readonly hasDifference: boolean;
 }

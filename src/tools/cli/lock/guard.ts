@@ -16,7 +16,7 @@ import { elapsedMs, now, killGraceMs, type Term, tickMs, untilKillMs, untilLossM
 import { guardVariable, markOf, Work } from "./work.ts";
 
 /** A line on the standard input of the guard. The input ends when raftctl does. */
-export interface Report {
+export interface GuardMessage {
   /**
    * The last renewal of the lease and its TTL, from which the guard computes its deadline. It is not a term of Raft.
    */
@@ -31,7 +31,7 @@ export interface Report {
 }
 
 export interface Guard {
-  report(report: Report): void;
+  report(report: GuardMessage): void;
   dismiss(): void;
 }
 
@@ -45,10 +45,10 @@ export const scanIntervalMs = 1000;
 
 /** Starts a guard, and another one whenever it is killed. */
 export async function startGuard(id: string, term: Term): Promise<Guard> {
-  const state: Report = { term };
+  const state: GuardMessage = { term };
   let child: GuardProcess;
   let isDismissed = false;
-  const report = (news: Report): void => {
+  const report = (news: GuardMessage): void => {
     Object.assign(state, news);
     child.stdin.write(`${JSON.stringify(news)}\n`);
   };
@@ -92,7 +92,7 @@ export async function guardWork(id: string, owner: string): Promise<void> {
   const state: { term?: Term; isEnding?: boolean; isAlone?: boolean } = {};
   const reports = createInterface({ input: process.stdin });
   reports.on("line", (line) => {
-    const { pid, ...news } = JSON.parse(line) as Report;
+    const { pid, ...news } = JSON.parse(line) as GuardMessage;
     Object.assign(state, news);
     if (typeof pid === "number") work.begin(pid);
   });
