@@ -56,7 +56,7 @@ const goneBackMark = "gone back";
 const redefinedMark = "redefined ";
 
 /** How far the steps of a migration have come. */
-interface Progress {
+interface MigrationProgress {
   /** The version from which the last step began. */
   from: number;
   /** Whether the log may get the outcome of a long history in its place. */
@@ -305,7 +305,7 @@ export class ClassState {
   }
 
   /** Takes the steps, undoes them, and repeats their changes as the other nodes will. */
-  private *rehearsed(progress: Progress, steps: () => Steps<readonly Change[]>): Steps<readonly Change[]> {
+  private *rehearsed(progress: MigrationProgress, steps: () => Steps<readonly Change[]>): Steps<readonly Change[]> {
     const [{ sql, capture, runner }, { length }] = [this.host, this.methods.deferred];
     try {
       const changes = yield* undone(steps());
@@ -323,7 +323,7 @@ export class ClassState {
     }
   }
 
-  private *takeSteps(first: number, to: number, clusterMs: number, progress: Progress): Steps<void> {
+  private *takeSteps(first: number, to: number, clusterMs: number, progress: MigrationProgress): Steps<void> {
     const { capture, recorder } = this.host;
     const isEmpty = progress.mayCondense && capture.watch().entries.length === 0;
     if (isEmpty) progress.history = { from: recorder.length, changes: new Set(), definitions: 0 };
@@ -357,7 +357,7 @@ export class ClassState {
   private *replaceTables(
     { copy, version, schema, needsHold, identity, name }: Redefinition,
     { timeMs: clusterMs }: NextEntry,
-    progress: Progress,
+    progress: MigrationProgress,
   ): Steps<readonly Change[]> {
     const { sql, recorder, capture, partTables, parts } = this.host;
     const [changes, recorded, moment] = [recorder.begin(), recorder.watch(sql), { ...this.now(), clusterMs }];
@@ -394,7 +394,7 @@ export class ClassState {
     to: number,
     { index, timeMs: clusterMs }: NextEntry,
     isBlank: boolean,
-    progress: Progress,
+    progress: MigrationProgress,
   ): Steps<readonly Change[]> {
     const { sql, recorder } = this.host;
     const changes = recorder.begin();

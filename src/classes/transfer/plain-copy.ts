@@ -3,7 +3,7 @@
  *
  * This is the way back of a move. It runs in the plain object, after the replicated one has stopped serving. It drops
  * the plain object's old data, creates the tables, and fetches the rows some megabytes at a time. Each portion is
- * stored together with the `Progress`, so a copy that was interrupted can continue.
+ * stored together with the `CopyCheckpoint`, so a copy that was interrupted can continue.
  */
 
 import type { Target } from "../../group/base/target.ts";
@@ -38,7 +38,7 @@ export type PlainStorage = Pick<DurableObjectStorage, "kv" | "transactionSync" |
 };
 
 /** How far a copy has come. It is stored in the same transaction as each portion of rows. */
-interface Progress {
+interface CopyCheckpoint {
   readonly move: number;
   /** The version of the tables. */
   readonly version: number;
@@ -62,10 +62,10 @@ export async function copyToPlain(
   move: number,
   onComplete: () => void,
 ): Promise<void> {
-  const stored = storage.kv.get<Progress>(progressKey);
+  const stored = storage.kv.get<CopyCheckpoint>(progressKey);
   let progress = stored?.move === move ? stored : undefined;
   while (progress === undefined || progress.rest.length > 0) {
-    const before: Progress | undefined = progress;
+    const before: CopyCheckpoint | undefined = progress;
     const { rest: ranges = [], version = -1 } = before ?? {};
     const isAll = before === undefined;
     const answer = await readRanges(target, { ranges, version, isAll, withOutline: isAll });
@@ -87,7 +87,7 @@ async function readRanges(target: Target, request: ExportRequest): Promise<Expor
   return returnedIn(await read(target, { method: exportMethod, args: [request] }, "linearizable")) as ExportAnswer;
 }
 
-function begin({ sql, kv }: PlainStorage, move: number, answer: ExportAnswer): Progress {
+function begin({ sql, kv }: PlainStorage, move: number, answer: ExportAnswer): CopyCheckpoint {
   // The first request asks for the outline.
   const { version, outline } = answer as Required<ExportAnswer>;
   deleteValues(kv);
@@ -112,7 +112,11 @@ function deleteValues(kv: SyncKvStorage): void {
   }
 }
 
-function store({ sql, kv }: PlainStorage, before: Progress, { read: ranges, rest }: ExportAnswer): Progress {
+function store(
+  { sql, kv }: PlainStorage,
+  before: CopyCheckpoint,
+  { read: ranges, rest }: ExportAnswer,
+): CopyCheckpoint {
   const searches = new Map(before.schema.filter(hasOwnRows).map(({ name }) => [rowsTableOf(name), name]));
   withoutForeignKeyChecks(sql, () => {
     for (const page of ranges.flatMap((range) => range.page ?? [])) {

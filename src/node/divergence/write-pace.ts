@@ -9,7 +9,7 @@ import type { DigestPart } from "../../support/sql/digest-tables.ts";
 import type { Comparison, Part } from "./note.ts";
 
 /** Where the comparison stands. It is part of the `ReplicaRecord`, because a group may wake for a single write. */
-export interface Progress {
+export interface CheckSchedule {
   readonly next: string;
   /** The entry of the last check. Missing before the first one. */
   readonly checkedIndex?: number;
@@ -23,7 +23,7 @@ const urgentPauseMs = 250;
 export class WritePace {
   /** Whether a majority has agreed in any check of this leader. */
   hasAgreed = false;
-  private progress: Progress;
+  private progress: CheckSchedule;
   /** The part on which nodes have differed. */
   private repeated: Part | null = null;
   /** How many checks are due without any write. */
@@ -34,7 +34,7 @@ export class WritePace {
   private readonly lastCommandIndex: () => number;
 
   /** @param lastCommandIndex returns the last command that this instance has seen committed, or 0 */
-  constructor(progress: Progress, lastCommandIndex: () => number, nowMs: number) {
+  constructor(progress: CheckSchedule, lastCommandIndex: () => number, nowMs: number) {
     this.progress = progress;
     this.lastCommandIndex = lastCommandIndex;
     // The request that has woken the group comes first.
@@ -76,7 +76,7 @@ export class WritePace {
     own: DigestPart | null,
     wasDisputed: boolean,
     nowMs: number,
-  ): Progress {
+  ): CheckSchedule {
     this.hasAgreed ||= agreed !== null;
     this.urgent = Math.max(0, this.urgent - 1);
     if (different.length > 0) {

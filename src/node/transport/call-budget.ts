@@ -62,7 +62,7 @@ export interface BudgetedCall {
   start(): void;
 }
 
-interface Progress {
+interface RunningCall {
   readonly startedMs: number;
   /**
    * Whether a timeout of this call does not show that the callee is silent, because a later call was answered or has
@@ -93,7 +93,7 @@ interface Progress {
 export class CallBudget {
   private peers: readonly string[] = [];
   private stallMs = 0;
-  private readonly running = new Map<BudgetedCall, Progress>();
+  private readonly running = new Map<BudgetedCall, RunningCall>();
   private waiting: BudgetedCall[] = [];
   /** The callees that did not respond to their last call, each with a number that is higher for a later failure. */
   private readonly silent = new BoundedMap<string, number>(maxRemembered);

@@ -11,7 +11,7 @@ import { type Loaded, useLoaded } from "./loading.ts";
 import { ObjectBackups, objectOf } from "./objects/backups.tsx";
 import { onDemand } from "./on-demand.tsx";
 import { Overview } from "./overview.tsx";
-import { Button, Problem, Progress, Waiting } from "./parts.tsx";
+import { Button, Problem, WorkProgress, Waiting } from "./parts.tsx";
 import { defaultGroup, isAdmin, isBound, mayOpen, mayWrite } from "./rights.ts";
 import { linkTo, linkToGroup, type Route } from "./route.ts";
 import type { Session } from "./session.ts";
@@ -152,7 +152,7 @@ function NoGroup({ session, found: { value, reload } }: Pick<Options, "session" 
           Create {name}
         </Button>
       )}
-      <Progress work={work} />
+      <WorkProgress work={work} />
     </section>
   );
 }

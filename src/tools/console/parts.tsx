@@ -124,7 +124,7 @@ export function Dialog(options: ConfirmOptions): VNode | null {
         <fieldset class="contents" disabled={isBusy}>
           {children}
         </fieldset>
-        <Progress work={work} toFinish={toFinish} />
+        <WorkProgress work={work} toFinish={toFinish} />
         <div class="actions">
           {isOffered && toFinish === undefined && <small class="muted">Once begun, this can't be stopped.</small>}
           <Button onClick={cancel} disabled={isBusy && (toFinish === undefined || phase === "stopping")}>
@@ -142,7 +142,13 @@ export function Dialog(options: ConfirmOptions): VNode | null {
 }
 
 /** Shows how far work has got, and why it has ended early. */
-export function Progress({ work, toFinish }: { readonly work: Runner; readonly toFinish?: string | undefined }): VNode {
+export function WorkProgress({
+  work,
+  toFinish,
+}: {
+  readonly work: Runner;
+  readonly toFinish?: string | undefined;
+}): VNode {
   const { phase, progress, error } = work;
   const sentences =
     phase === "late"

@@ -26,7 +26,7 @@ import {
   type Changes,
   lastOf,
   type Moment,
-  type Progress,
+  type BackupCheckpoint,
   readChanges,
   readProgress,
   readRenewalTimes,
@@ -300,7 +300,7 @@ export class Archive {
   }
 
   /** Returns the name of the part. */
-  async putPart(id: string, number: number, bytes: Uint8Array, progress: Progress): Promise<string> {
+  async putPart(id: string, number: number, bytes: Uint8Array, progress: BackupCheckpoint): Promise<string> {
     const name = this.partName(id, number);
     await this.putNew(name, bytes, writeProgress(progress));
     return name;

@@ -101,7 +101,7 @@ export interface Changes {
 }
 
 /** The state of the copy at the end of a part, from the metadata of that part. */
-export type Progress = Pick<
+export type BackupCheckpoint = Pick<
   Backup,
   "revision" | "timeMs" | "lagMs" | "stampMs" | "epoch" | "deployment" | "beginsHistory" | "keys" | "content" | "after"
 >;
@@ -151,7 +151,7 @@ function readMs(text: string | undefined): number | null {
   return text === undefined ? null : Number(text);
 }
 
-export function writeProgress(progress: Progress): Record<string, string> {
+export function writeProgress(progress: BackupCheckpoint): Record<string, string> {
   const { revision, timeMs, lagMs, stampMs, epoch, deployment, beginsHistory, keys, content, after } = progress;
   const numbers = { revision: String(revision), time: String(timeMs), keys: String(keys) };
   const known = { ...(epoch !== null && { epoch: String(epoch) }), ...(after && { after: encodeBase64Url(after) }) };
@@ -160,7 +160,7 @@ export function writeProgress(progress: Progress): Record<string, string> {
 }
 
 /** Null for an object that is not part of a copy. */
-export function readProgress(metadata: Record<string, string>): Progress | null {
+export function readProgress(metadata: Record<string, string>): BackupCheckpoint | null {
   const { revision, time, lag, stamp, epoch, deployment = null, begins, keys, content, after } = metadata;
   if (revision === undefined || content === undefined) return null;
   const rest = after === undefined ? null : (decodeBase64Url(after) ?? null);

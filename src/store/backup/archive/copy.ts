@@ -8,7 +8,7 @@
 import type { ClusterClient } from "../../../group/client/cluster-client.ts";
 import type { Target } from "../../../group/base/target.ts";
 import type { Archive } from "./archive.ts";
-import type { Backup, Progress } from "./backup.ts";
+import type { Backup, BackupCheckpoint } from "./backup.ts";
 import { CompressedExport } from "../export/compressed-export.ts";
 import { ContentChecksum } from "../format/entry.ts";
 import { RevisionReader } from "../export/export.ts";
@@ -64,7 +64,7 @@ export async function completeCopy(
     }
     if (next !== null && !part.isLarge) continue;
     const compressed = await part.finish();
-    const progress: Progress = {
+    const progress: BackupCheckpoint = {
       revision,
       timeMs,
       lagMs,

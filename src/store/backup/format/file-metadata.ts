@@ -10,7 +10,13 @@ import { decodedChunks } from "../../http/body/body-text.ts";
 import { concatenate } from "../../../support/bytes/records.ts";
 import { Checksum } from "../../../support/bytes/checksum.ts";
 import { isObject, parseJson } from "../../../support/json/json.ts";
-import { type Progress, readProgress, writeChanges, writeProgress, writeRenewalTimes } from "../archive/backup.ts";
+import {
+  type BackupCheckpoint,
+  readProgress,
+  writeChanges,
+  writeProgress,
+  writeRenewalTimes,
+} from "../archive/backup.ts";
 import { partBytes } from "../export/compressed-export.ts";
 import { DumpReader } from "./dump.ts";
 import { ContentChecksum, type Entry } from "./entry.ts";
@@ -84,7 +90,7 @@ export async function deriveMetadata(
   return { ...writeChanges(changes), group: header.group };
 }
 
-interface Lines extends Pick<Progress, "keys" | "content"> {
+interface Lines extends Pick<BackupCheckpoint, "keys" | "content"> {
   readonly header: {
     readonly group: string;
     readonly since?: number;
@@ -99,7 +105,7 @@ interface Lines extends Pick<Progress, "keys" | "content"> {
 }
 
 /** Null unless the file is a whole export. */
-async function readLines(file: Uint8Array, before: Pick<Progress, "keys" | "content">): Promise<Lines | null> {
+async function readLines(file: Uint8Array, before: Pick<BackupCheckpoint, "keys" | "content">): Promise<Lines | null> {
   let [start, textBytes] = ["", 0];
   async function* chunks(): AsyncGenerator<string, void> {
     for await (const chunk of decodedChunks(new Response(file).body as ReadableStream<Uint8Array>)) {

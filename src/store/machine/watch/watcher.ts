@@ -6,7 +6,7 @@ import { keyRange, type KeyRange } from "../../model/key-text.ts";
 import { encodeEnd, encodeMessage } from "./messages.ts";
 import type { HistoryPosition } from "./history-position.ts";
 
-export type Progress =
+export type WatcherState =
   /** The watch has received every published event. */
   | { readonly kind: "live" }
   /**
@@ -21,7 +21,7 @@ export type Progress =
 export class Watcher {
   readonly request: WatchRequest;
   readonly range: KeyRange;
-  progress: Progress = { kind: "ended" };
+  progress: WatcherState = { kind: "ended" };
   /**
    * `WatchHub` periodically checks a watch that is behind. This is the time since which every check has found the
    * connection full, or the watch deferred. Null if the last check did not.

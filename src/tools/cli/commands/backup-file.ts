@@ -18,7 +18,7 @@ import type { Context } from "../context.ts";
 import { CliError, exitCode } from "../exit.ts";
 import { isStandard, mayHaveKeys, statOf, writePath } from "../files/paths.ts";
 import { formatBytes } from "../../../support/format.ts";
-import { Progress } from "../terminal/progress.ts";
+import { ProgressLine } from "../terminal/progress.ts";
 
 export interface BackupFlags {
   readonly prefix?: string;
@@ -129,7 +129,7 @@ export async function save(
   sources: readonly Context[] = [context],
 ): Promise<{ keys: number; content: string | undefined; bytes: number }> {
   const { connection } = context;
-  const progress = new Progress("saved", undefined, formatBytes);
+  const progress = new ProgressLine("saved", undefined, formatBytes);
   let [keys, companionKeys, bytes] = [0, 0, 0];
   let content: string | undefined;
   async function* received(): AsyncGenerator<Uint8Array, void> {

@@ -5,7 +5,7 @@ import { type Command, Option } from "commander";
 import { type Context, contextOf, parseCount, parseInterval, untilInterrupted } from "../context.ts";
 import type { Store } from "../store.ts";
 import { formatCount, formatDuration } from "../../../support/format.ts";
-import { Progress } from "../terminal/progress.ts";
+import { ProgressLine } from "../terminal/progress.ts";
 
 interface BenchFlags {
   readonly clients: number;
@@ -46,7 +46,7 @@ async function measureStore(store: Store, flags: BenchFlags, { output }: Context
   const measure = async (name: string, call: (position: number) => Promise<unknown>): Promise<Measurement> => {
     const durationsMs: number[] = [];
     const startMs = performance.now();
-    const progress = new Progress(`measuring ${name},`, durationMs, formatDuration);
+    const progress = new ProgressLine(`measuring ${name},`, durationMs, formatDuration);
     let calls = 0;
     const work = async (): Promise<void> => {
       while (performance.now() - startMs < durationMs && !interrupted.aborted) {

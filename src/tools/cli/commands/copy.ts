@@ -6,7 +6,7 @@ import { toKey } from "../bytes.ts";
 import { contextOf, parseCount, reportChange, show, untilInterrupted } from "../context.ts";
 import { CliError, exitCode, exitCodeOf, PartlyDone, messageOf } from "../exit.ts";
 import { plural } from "../../../support/format.ts";
-import { Progress } from "../terminal/progress.ts";
+import { ProgressLine } from "../terminal/progress.ts";
 import { withCliTerms } from "../cli-terms.ts";
 
 interface CopyFlags {
@@ -48,7 +48,7 @@ async function copyKeys(command: Command, verb: Verb, names: [string, string], f
   const { connection, notation } = context;
   const [from, to] = [toKey(names[0], notation), toKey(names[1], notation)];
   const { prefix = false, revision, overwrite = false, keepExisting = false } = flags;
-  const progress = new Progress(forms[verb].doing);
+  const progress = new ProgressLine(forms[verb].doing);
   const signal = untilInterrupted();
   const options = {
     signal,

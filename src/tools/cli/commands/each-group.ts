@@ -11,7 +11,7 @@ import { isBoundName } from "../../../group/base/group-name.ts";
 import { type Context, contextOf } from "../context.ts";
 import { CliError, exitCode, exitCodeOf, messageOf } from "../exit.ts";
 import { GroupOutput } from "../terminal/output.ts";
-import { Progress, showElapsed } from "../terminal/progress.ts";
+import { ProgressLine, showElapsed } from "../terminal/progress.ts";
 
 export interface GroupFlags {
   readonly allGroups?: boolean;
@@ -145,7 +145,7 @@ export async function inLanes<Item>(
 ): Promise<void> {
   // The restore of each group listens for signals, which Node would report as a leak.
   process.setMaxListeners(0);
-  const progress = new Progress(task, items.length);
+  const progress = new ProgressLine(task, items.length);
   const waiting = [...items.entries()];
   let done = 0;
   const lanes = Array.from({ length: concurrent }, async () => {

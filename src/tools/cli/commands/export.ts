@@ -18,7 +18,7 @@ import { exportHeader } from "../files/table.ts";
 import { confirm } from "../input.ts";
 import type { Copy, Store } from "../store.ts";
 import { plural } from "../../../support/format.ts";
-import { Progress } from "../terminal/progress.ts";
+import { ProgressLine } from "../terminal/progress.ts";
 import { backupAt, warnOfReceipts } from "./backup-file.ts";
 import { addPartitionsFlag, sourcesOf } from "./named-groups.ts";
 
@@ -97,7 +97,7 @@ async function exportTo(
   async function* copies(): AsyncGenerator<Copy, void> {
     for (const store of stores) yield* store.copies(prefix, revision, (message) => output.note(message, "yellow"));
   }
-  const progress = new Progress("exported", total);
+  const progress = new ProgressLine("exported", total);
   async function* chunks(): AsyncGenerator<string, void> {
     yield writer.start;
     for await (const copy of copies()) {

@@ -20,7 +20,7 @@ import { type FileChoices, type FileRecord, OpenQuestion, reportLoss } from "../
 import { ask, canAsk, readPath } from "../input.ts";
 import type { Store } from "../store.ts";
 import { formatBytes, formatDuration, plural } from "../../../support/format.ts";
-import { Progress } from "../terminal/progress.ts";
+import { ProgressLine } from "../terminal/progress.ts";
 import { largeValueAdvice } from "../../../store/model/large-values.ts";
 
 interface ImportFlags extends FileChoices {
@@ -242,7 +242,7 @@ interface Failure {
 
 async function store(records: readonly FileRecord[], flags: ImportFlags, context: Context): Promise<void> {
   const keepExisting = flags.keepExisting === true;
-  const progress = new Progress("stored", records.length);
+  const progress = new ProgressLine("stored", records.length);
   const failures: Failure[] = [];
   let stored = 0;
   let kept = 0;

@@ -4,7 +4,7 @@ import { RaftError } from "../../../client/index.ts";
 import { partitionName } from "../../../client/base/partition-name.ts";
 import { maxPartitions } from "../../../client/base/partitions.ts";
 import { CliError, exitCode, exitCodeOf, messageOf } from "../exit.ts";
-import { Progress } from "../terminal/progress.ts";
+import { ProgressLine } from "../terminal/progress.ts";
 
 const concurrentGroups = 4;
 const maxGroupLength = 64;
@@ -30,7 +30,7 @@ export async function mapPartitions<Result>(
   work: (group: string) => Promise<Result>,
 ): Promise<Result[]> {
   const results: Result[] = [await work(first)];
-  const progress = new Progress("partitions", rest.length + 1);
+  const progress = new ProgressLine("partitions", rest.length + 1);
   const attempt = (group: string): Promise<Result> =>
     work(group).catch((error: unknown) => {
       if (!(error instanceof RaftError || error instanceof CliError)) throw error;

@@ -17,7 +17,7 @@ import { inCliTerms, lossesIn } from "../cli-terms.ts";
 import { lossesJson, statementOf } from "../../../store/http/advice.ts";
 import { contentBytesOf } from "../grpc/snapshot-file.ts";
 import { formatBytes } from "../../../support/format.ts";
-import { Progress } from "../terminal/progress.ts";
+import { ProgressLine } from "../terminal/progress.ts";
 import { plainBytes } from "./file-bytes.ts";
 
 /**
@@ -141,7 +141,7 @@ export function overlap(one: KeySpan, other: KeySpan): boolean {
 
 async function* textOf(path: string, verb: string): AsyncGenerator<string, void> {
   const size = await contentBytesOf(path);
-  const progress = new Progress(verb, size, formatBytes);
+  const progress = new ProgressLine(verb, size, formatBytes);
   const decoder = new TextDecoder("utf-8", { fatal: true, ignoreBOM: false });
   try {
     for await (const chunk of plainBytes(path, size, (bytes) => progress.update(bytes))) {

@@ -15,7 +15,7 @@ import type { Context } from "../context.ts";
 import { contentBytesOf } from "../grpc/snapshot-file.ts";
 import { confirm } from "../input.ts";
 import { formatBytes, plural } from "../../../support/format.ts";
-import { Progress } from "../terminal/progress.ts";
+import { ProgressLine } from "../terminal/progress.ts";
 import { Attempts } from "./attempts.ts";
 import { withConverted } from "./etcd-snapshot.ts";
 import { headOf } from "./file-bytes.ts";
@@ -195,7 +195,7 @@ async function sendFile(
   { connection }: Context,
 ): Promise<ImportResult> {
   const size = await contentBytesOf(path);
-  const progress = new Progress(verb, size, formatBytes);
+  const progress = new ProgressLine(verb, size, formatBytes);
   let bytes = 0;
   const body = createReadStream(path, { end: Math.max(0, size - 1) }).on("data", (chunk) => {
     bytes += chunk.length;

@@ -7,7 +7,7 @@ const delayMs = 1000;
 const intervalMs = 200;
 const barWidth = 20;
 
-export class Progress {
+export class ProgressLine {
   private readonly task: string;
   /** The amount of work in the whole task, or undefined if that is not known. */
   private readonly total: number | undefined;
@@ -57,7 +57,7 @@ export function clearProgress(): void {
 /** Shows the elapsed time of a task whose size is unknown, after `describe()`. Returns a function that ends the display. */
 export function startElapsed(task: string, describe = () => ""): () => void {
   const startMs = performance.now();
-  const progress = new Progress(task, undefined, describe);
+  const progress = new ProgressLine(task, undefined, describe);
   const timer = setInterval(() => progress.update(performance.now() - startMs), intervalMs);
   return () => {
     clearInterval(timer);

@@ -12,7 +12,7 @@
 
 import { splitByCount, splitBySize } from "../../../support/split.ts";
 import { CliError, exitCode } from "../exit.ts";
-import { Progress } from "../terminal/progress.ts";
+import { ProgressLine } from "../terminal/progress.ts";
 import { cachedAfter } from "./cached.ts";
 import { maxReadKeys, secondsLeft, type Side, type Version, type Write } from "./side.ts";
 import type { KeyState, SyncState } from "./state.ts";
@@ -113,7 +113,7 @@ function refuseUnrelatedNamespace({ target, state, onConflict }: Sync, names: Na
 async function listBoth(sync: Sync): Promise<Names> {
   const names = { source: new Set<string>(), target: new Set<string>() };
   for (const side of ["target", "source"] as const) {
-    const progress = new Progress(`listing ${sync[side].name}`);
+    const progress = new ProgressLine(`listing ${sync[side].name}`);
     for await (const name of sync[side].list()) progress.update(names[side].add(name).size);
     progress.end();
   }
@@ -121,7 +121,7 @@ async function listBoth(sync: Sync): Promise<Names> {
 }
 
 async function pass(task: string, names: readonly string[], sync: Sync, result: SyncResult): Promise<void> {
-  const progress = new Progress(task, names.length);
+  const progress = new ProgressLine(task, names.length);
   for (const [at, part] of splitByCount(names, maxReadKeys).entries()) {
     await merge(part, sync, result);
     progress.update(at * maxReadKeys + part.length);

@@ -4,7 +4,7 @@ import type { VNode } from "preact";
 import { useEffect, useState } from "preact/hooks";
 import { formatCount, plural } from "../../../support/format.ts";
 import { useLoaded } from "../loading.ts";
-import { Button, Dialog, Problem, Progress, Waiting } from "../parts.tsx";
+import { Button, Dialog, Problem, WorkProgress, Waiting } from "../parts.tsx";
 import type { Session } from "../session.ts";
 import { useWork, type Work } from "../work.ts";
 import { Comparison } from "./comparison.tsx";
@@ -145,7 +145,7 @@ export function UndoNotice({ session, folder, done }: Options): VNode | null {
         The keys that begin with <code>{shownName(folder.prefix)}</code> were deleted.{" "}
         {work.isBusy ? <Button onClick={work.stop}>Stop</Button> : <Button onClick={undo}>Put them back</Button>}
       </p>
-      <Progress work={work} toFinish="Press Put them back to continue." />
+      <WorkProgress work={work} toFinish="Press Put them back to continue." />
     </>
   );
 }

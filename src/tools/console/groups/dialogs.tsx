@@ -3,7 +3,7 @@
 import type { VNode } from "preact";
 import { useState } from "preact/hooks";
 import { RaftError } from "../../../client/index.ts";
-import { Button, Dialog, Field, Progress } from "../parts.tsx";
+import { Button, Dialog, Field, WorkProgress } from "../parts.tsx";
 import type { Session } from "../session.ts";
 import { useWork } from "../work.ts";
 
@@ -114,7 +114,7 @@ export function UnfinishedDeletion({ session, deletion, done }: UnfinishedOption
           Finish deleting
         </Button>
       </p>
-      <Progress work={work} />
+      <WorkProgress work={work} />
     </>
   );
 }

@@ -8,7 +8,7 @@ import { formatBytes, formatTime, plural } from "../../../support/format.ts";
 import { shownName } from "../data/names.ts";
 import { Freshness } from "../freshness.tsx";
 import { useLoaded } from "../loading.ts";
-import { Button, Dialog, Problem, Progress, Waiting } from "../parts.tsx";
+import { Button, Dialog, Problem, WorkProgress, Waiting } from "../parts.tsx";
 import type { Session } from "../session.ts";
 import { Table } from "../table.tsx";
 import { useWork } from "../work.ts";
@@ -60,7 +60,7 @@ export function ObjectBackups({ session: { admin, group }, restored }: Options):
         )}
       </div>
       {state !== undefined && <p class="muted">{standingOf(state)}</p>}
-      <Progress work={work} />
+      <WorkProgress work={work} />
       {hasCode(error, "misconfigured") ? <Problem error={error} /> : <Freshness of={loaded} />}
       <div role="status">{done !== undefined && <p class="notice good">{done}</p>}</div>
       {state === undefined && error === undefined && <Waiting hint="A node may be unreachable." />}

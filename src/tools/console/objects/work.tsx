@@ -8,7 +8,7 @@ import { shownText } from "../data/names.ts";
 import { Freshness } from "../freshness.tsx";
 import { useLoaded } from "../loading.ts";
 import { Paged, usePager } from "../pager.tsx";
-import { Button, Dialog, Problem, Progress, Waiting } from "../parts.tsx";
+import { Button, Dialog, Problem, WorkProgress, Waiting } from "../parts.tsx";
 import type { Session } from "../session.ts";
 import { Table } from "../table.tsx";
 import { useWork } from "../work.ts";
@@ -99,7 +99,7 @@ export function WorkView({ session }: { readonly session: Session }): VNode {
         that has failed
       </label>
       <Freshness of={page} name="pending work" />
-      <Progress work={work} />
+      <WorkProgress work={work} />
       <div role="status">{outcome.text !== "" && <p class="notice good">{outcome.text}</p>}</div>
       <Paged pages={pages} next={next}>
         {items === undefined && page.error === undefined && <Waiting />}
