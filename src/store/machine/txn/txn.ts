@@ -245,7 +245,7 @@ class Planner {
     const before = this.parts.index.newest(key);
     const value = String(sumOf(this.parts, operation));
     const content = { ...this.contentOf(before), value: encoder.encode(value) };
-    const lease = exists(before) ? { id: before.lease, ttlMs: 0 } : this.requestLease(operation.limits?.ttlMs ?? 0);
+    const lease = exists(before) ? { id: before.lease, ttlMs: 0 } : this.leaseForKey(operation.limits?.ttlMs ?? 0);
     const revisions = this.write({ key, content, lease, before });
     return { kind: "increment", created: !exists(before), value, ...revisions };
   }
@@ -329,11 +329,11 @@ class Planner {
 
   private leaseOf({ lease, ttlMs, ignoreLease }: PutOperation, before: KeyState | undefined): PutLease {
     if (ignoreLease) return { id: exists(before) ? before.lease : noLease, ttlMs: 0 };
-    return ttlMs === 0 ? { id: lease, ttlMs: 0 } : this.requestLease(ttlMs);
+    return ttlMs === 0 ? { id: lease, ttlMs: 0 } : this.leaseForKey(ttlMs);
   }
 
   /** A new lease for one key alone. None without a time to live. */
-  private requestLease(ttlMs: number): PutLease {
+  private leaseForKey(ttlMs: number): PutLease {
     if (ttlMs === 0) return { id: noLease, ttlMs: 0 };
     const { id, sequence } = this.parts.leases.nextFreeId(this.leaseSequence);
     this.leaseSequence = sequence;

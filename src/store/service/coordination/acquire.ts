@@ -81,7 +81,7 @@ async function tryOrWait(queue: WaitQueue, request: AcquireRequest): Promise<Acq
       const last = await place.wait(
         waiter,
         waitMs,
-        isOwn ? requestWait(queue, waiter, lease.ttlMs, queuePosition) : undefined,
+        isOwn ? waitOfRequest(queue, waiter, lease.ttlMs, queuePosition) : undefined,
       );
       if (last === undefined) throw leaseEnded();
       return acquiredOf(isOwn && last.ahead > 0 ? { ...last, waiter: undefined } : last);
@@ -106,7 +106,7 @@ async function refresh(queue: WaitQueue, waiter: Waiter, entered: Entered): Prom
   return txn.succeeded;
 }
 
-function requestWait(queue: WaitQueue, waiter: Waiter, ttlMs: number, entered: QueuePosition): RequestWait {
+function waitOfRequest(queue: WaitQueue, waiter: Waiter, ttlMs: number, entered: QueuePosition): RequestWait {
   const end = new AbortController();
   const lease = new RequestLease(queue, waiter, ttlMs, (denial) => end.abort(denial ?? leaseEnded()));
   return { lease, ended: end.signal, entered };

@@ -12,7 +12,7 @@ async function start(nodeClass: string): Promise<TestCluster> {
   onTestFinished(() => rmSync(folder, { recursive: true }));
   const settings = {
     name: "own",
-    main: join(projectPath, "test/runtime/workers/own-machine-worker.ts"),
+    main: join(projectPath, "test/runtime/workers/user-machine-worker.ts"),
     compatibility_date: "2026-10-01",
     durable_objects: { bindings: [{ name: "RAFT_NODE", class_name: nodeClass }] },
     migrations: [{ tag: "v1", new_sqlite_classes: [nodeClass] }],
