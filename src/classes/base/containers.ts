@@ -22,7 +22,7 @@ export interface Contents {
  * Properties that are added to the error of a failed call. They describe that call, and would be wrong if the class
  * throws the same error again to its own caller. So they are copied only if they are enumerable.
  */
-const callMarks = new Set(["remote", "retryable", "overloaded", "durableObjectId", "durableObjectReset"]);
+const callFlags = new Set(["remote", "retryable", "overloaded", "durableObjectId", "durableObjectReset"]);
 
 /** Subclasses count as their kind. Functions, bindings and the instances of other classes have no contents. */
 export function contentsOf(value: object): Contents | undefined {
@@ -120,7 +120,7 @@ function namedItems(list: readonly unknown[]): Field[] {
 }
 
 function errorFields(error: Error): Field[] {
-  const names = Object.getOwnPropertyNames(error).filter((name) => !callMarks.has(name) || isEnumerable(error, name));
+  const names = Object.getOwnPropertyNames(error).filter((name) => !callFlags.has(name) || isEnumerable(error, name));
   return names.map((name) => [name, Reflect.get(error, name)]);
 }
 

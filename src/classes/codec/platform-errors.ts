@@ -18,7 +18,7 @@ import { type Attachments, encodeUpTo, errors, maxDepth } from "./values.ts";
  * The flags that an error keeps even if only its text is carried. The platform has the first three, and the last is
  * ours.
  */
-const marks = ["overloaded", "retryable", "durableObjectReset", "interrupted"];
+const flags = ["overloaded", "retryable", "durableObjectReset", "interrupted"];
 
 /**
  * Reduces the errors within arguments or a result. It looks only into containers such as arrays and plain objects, so
@@ -68,8 +68,8 @@ function fromText(error: Error): Error {
   else if (name === "AggregateError") {
     plain = Object.setPrototypeOf(new Error(message), AggregateError.prototype) as Error;
   } else plain = known === undefined ? new Error(thrownText(error)) : new known(message);
-  for (const mark of marks) {
-    if (isEnumerable(error, mark) && Reflect.get(error, mark) === true) Reflect.set(plain, mark, true);
+  for (const flag of flags) {
+    if (isEnumerable(error, flag) && Reflect.get(error, flag) === true) Reflect.set(plain, flag, true);
   }
   return plain;
 }

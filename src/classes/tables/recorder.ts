@@ -8,7 +8,7 @@ import { utf8Bytes } from "../../support/bytes/records.ts";
 import type { Value } from "../../support/sql/insert-rows.ts";
 import type { Sql, SqlCursor, SqlRow } from "../../support/sql/sql.ts";
 import { failureOf } from "../base/replicated-class.ts";
-import { clockMark, readStatements } from "../../support/sql/statement.ts";
+import { clockMarker, readStatements } from "../../support/sql/statement.ts";
 import { skipRows } from "../../support/sql/read-cursor.ts";
 import { decodeValue } from "../codec/values.ts";
 import { type Change, changeOf } from "./change.ts";
@@ -158,7 +158,7 @@ export function repeat(changes: readonly Change[], sql: Sql): void {
     }
     if (cause === null && isSame?.() === false) throw tooManyRows();
     if ((cause === null ? null : failureOf(cause)) === failure) continue;
-    if (String(cause).includes(clockMark)) throw tooManyRows();
+    if (String(cause).includes(clockMarker)) throw tooManyRows();
     const found = cause instanceof Error ? String(cause) : "success";
     throw new Error(`A statement of the log ended with ${found}, and on the leader with ${failure ?? "success"}.`, {
       cause,

@@ -1,6 +1,6 @@
 /** Passes an SQL dump on in whole lines, and throws unless it is complete. */
 
-import { brokenDumpEnd, dumpEnd } from "../../support/dump-marks.ts";
+import { brokenDumpEnd, dumpEnd } from "../../support/dump-markers.ts";
 import { RaftError } from "../base/errors.ts";
 
 /** A dump that breaks off first gets the end that fails its load. */

@@ -8,11 +8,11 @@ export interface Partition {
 }
 
 /** Follows the base in the name of each partition. */
-export const partitionMark = "._p";
+export const partitionMarker = "._p";
 
 /** The name records the count, so a client with another count reaches none of these groups. */
 export function partitionName({ base, count, index }: Partition): string {
-  return `${base}${partitionMark}${count}.${index}`;
+  return `${base}${partitionMarker}${count}.${index}`;
 }
 
 /** Null for an ordinary group. */

@@ -17,7 +17,7 @@ import {
 } from "../../node/protocol/calls.ts";
 import { encodeJson } from "../../support/json/json.ts";
 import { isStartFailure } from "../../node/protocol/start-failure.ts";
-import { callerHeader, endsAtHeader, limitedMark } from "../../node/protocol/stream.ts";
+import { callerHeader, endsAtHeader, limitedMarker } from "../../node/protocol/stream.ts";
 import { readLocation } from "../../support/platform/distances.ts";
 import { isInMaintenance, operatorCaller } from "../base/maintenance.ts";
 import {
@@ -358,7 +358,7 @@ export class ClusterClient {
   openCommands(target: Target, name: string): Promise<Response> {
     return this.opening(target, async (permit) => {
       const body = encoder.encode(permit === undefined ? name : permit.commandStream(name));
-      const subscription = (permit === undefined ? "" : limitedMark) + encodeBase64Url(body);
+      const subscription = (permit === undefined ? "" : limitedMarker) + encodeBase64Url(body);
       const headers = { [internalHeader.subscription]: subscription, ...socketCaller(target, permit) };
       return await openAtLeader(this.nodes, target, body, headers);
     });

@@ -41,14 +41,14 @@ const seedBytes = 32;
  * The first bytes of each envelope. A group may also get plain commands from callers without `raftGroup`. No UTF-8 text
  * begins like this, so such commands are not taken for envelopes. The number of the format follows them.
  */
-const mark = Uint8Array.of(0xc1, 0x6f, 0x6e, 0x63, 0x65, 0xf5, 0x9b);
+const marker = Uint8Array.of(0xc1, 0x6f, 0x6e, 0x63, 0x65, 0xf5, 0x9b);
 const formats = { ownRow: 1, sharedRow: 2, expiry: 3 } as const;
 
 /** The command that only deletes expired results. Only a leader proposes it, and 0.10.0 stops at it. */
-export const encodeExpiry = (): Uint8Array => Uint8Array.of(...mark, formats.expiry);
+export const encodeExpiry = (): Uint8Array => Uint8Array.of(...marker, formats.expiry);
 
 export function isExpiry(bytes: Uint8Array): boolean {
-  return bytes.length === mark.length + 1 && formatOf(bytes) === formats.expiry;
+  return bytes.length === marker.length + 1 && formatOf(bytes) === formats.expiry;
 }
 
 export function drawExtras(frees: boolean): Extras {
@@ -56,13 +56,13 @@ export function drawExtras(frees: boolean): Extras {
 }
 
 export function encodeEnvelope({ id, fingerprint, keptMs, mayShare, command, extras }: Envelope): Uint8Array {
-  const writer = new ByteWriter(command.length + 128).raw(mark).u8(mayShare ? formats.sharedRow : formats.ownRow);
+  const writer = new ByteWriter(command.length + 128).raw(marker).u8(mayShare ? formats.sharedRow : formats.ownRow);
   writer.raw(id).raw(fingerprint).u53(keptMs).bytes(command);
   return (extras === undefined ? writer : writer.raw(extras.seed).flag(extras.frees)).finish();
 }
 
 function formatOf(bytes: Uint8Array): number {
-  return equalBytes(bytes.subarray(0, mark.length), mark) ? (bytes[mark.length] ?? 0) : 0;
+  return equalBytes(bytes.subarray(0, marker.length), marker) ? (bytes[marker.length] ?? 0) : 0;
 }
 
 /** Whether no caller may send this. */
@@ -82,7 +82,7 @@ export function decodeEnvelope(bytes: Uint8Array): Envelope | undefined {
   refuseLaterEnvelope(bytes);
   const format = formatOf(bytes);
   if (format === 0) return undefined;
-  const reader = new ByteReader(bytes.subarray(mark.length + 1));
+  const reader = new ByteReader(bytes.subarray(marker.length + 1));
   return unlessMalformed(() => ({
     mayShare: format === formats.sharedRow,
     id: reader.raw(tagBytes),

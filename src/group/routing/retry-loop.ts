@@ -11,7 +11,7 @@ import {
   type Attempt,
   type Consistency,
   internalPath,
-  keylessMark,
+  keylessMarker,
   type MemberSpecification,
   type ReadBounds,
 } from "../../node/protocol/calls.ts";
@@ -313,7 +313,7 @@ export class Attempts {
   next(term: number, seenIndex: number, isKeyless: boolean, willRetry: boolean): Attempt {
     this.last += 1;
     const request = (this.request ??= crypto.randomUUID());
-    const write = isKeyless ? keylessMark + request : (this.write ?? request);
+    const write = isKeyless ? keylessMarker + request : (this.write ?? request);
     return { term, write, request, number: this.last, seenIndex, willRetry };
   }
 }

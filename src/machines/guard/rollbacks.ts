@@ -19,7 +19,7 @@ export interface Aborting {
 }
 
 /** Ends the message of a trigger's `RAISE` that has been rewritten. */
-const mark = " [ROLLBACK]";
+const marker = " [ROLLBACK]";
 const marked = / \[ROLLBACK\](?=: SQLITE_CONSTRAINT(?: \(extended: \w+\))?$)/;
 const [unique, notNull, check] = ["unique", "not null", "check"].map((kind) => `${kind} constraint failed: `) as [
   string,
@@ -66,7 +66,7 @@ function withoutRaise(trigger: string): string {
     if (first === undefined || last === undefined) continue;
     const given = text.slice(first.start, last.end);
     const isLiteral = first === last && first.kind === "string";
-    const message = isLiteral ? `${given.slice(0, -1)}${mark}'` : `ifnull(${given}, '') || '${mark}'`;
+    const message = isLiteral ? `${given.slice(0, -1)}${marker}'` : `ifnull(${given}, '') || '${marker}'`;
     text = `${text.slice(0, word.start)}ABORT${text.slice(word.end, first.start)}${message}${text.slice(last.end)}`;
   }
   return text;

@@ -19,7 +19,7 @@ export function isAmong({ index, term }: EntryId, skips: readonly SkippedEntries
 }
 
 /** Set while a state machine applies commands. An instance that the platform ends meanwhile leaves the entry to skip here. */
-export interface ApplyMarks {
+export interface ApplyingEntry {
   /** Null for several commands. */
   entry: EntryId | null | undefined;
 }

@@ -11,7 +11,7 @@
 import { isAccountLimit, platformRefusalOf } from "../protocol/platform-refusals.ts";
 import type { SnapshotPoint, StoredLog } from "../../raft/log.ts";
 import { BoundedMap } from "../../support/memory/bounded-map.ts";
-import type { ApplyMarks } from "../base/skips.ts";
+import type { ApplyingEntry } from "../base/skips.ts";
 import type { SnapshotStore } from "../snapshot/snapshot-store.ts";
 import type { NodeStorage } from "../storage/storage.ts";
 import type { StoreSize } from "./store-size.ts";
@@ -56,7 +56,7 @@ const maxRemembered = 10_000;
 export class CrashHistory {
   private readonly crashes = new BoundedMap<string, Crash>(maxRemembered);
   private readonly caps = new BoundedMap<string, Cap>(maxRemembered);
-  private readonly marks = new BoundedMap<string, ApplyMarks>(maxRemembered);
+  private readonly applying = new BoundedMap<string, ApplyingEntry>(maxRemembered);
   private readonly memories = new BoundedMap<string, object>(maxRemembered);
 
   /** Returns the object in which an application hands its own findings on to the next instances. It is empty at first. */
@@ -64,18 +64,18 @@ export class CrashHistory {
     return this.memories.ensure(node, () => ({}));
   }
 
-  marksOf(object: string): ApplyMarks {
-    return this.marks.ensure(object, () => ({ entry: undefined }));
+  applyingIn(object: string): ApplyingEntry {
+    return this.applying.ensure(object, () => ({ entry: undefined }));
   }
 
   /** Called before a node starts. Records the crash of an instance that had no chance to do so. */
   noteUnfinished(object: string, nowMs: number): void {
-    const entry = this.marks.get(object)?.entry;
+    const entry = this.applying.get(object)?.entry;
     if (entry !== undefined) this.record(object, endedInApply, nowMs, entry);
   }
 
   record(object: string, reason: string, nowMs: number, entry: Crash["entry"] | null = null): void {
-    this.marks.delete(object);
+    this.applying.delete(object);
     // If the account has reached a limit, neither the node nor the entry is at fault. Such crashes do not add up,
     // because the pause would outlast the limit.
     const isOwn = !isAccountLimit(platformRefusalOf(reason));
@@ -135,7 +135,7 @@ export class CrashHistory {
   forget(): void {
     this.crashes.clear();
     this.caps.clear();
-    this.marks.clear();
+    this.applying.clear();
     this.memories.clear();
   }
 }

@@ -2,29 +2,29 @@
  * Tracks the sizes of the storages of a node and its peers.
  *
  * Rows share pages, so the space that a command frees can't be forecast. The leader therefore counts only what a
- * command adds to the measured size, and compares the sum with a mark, which is a threshold near the limit.
+ * command adds to the measured size, and compares the sum with a threshold near the limit.
  */
 
 import { fullAt, shortAt, type StoreStatus } from "../protocol/calls.ts";
 import type { NodeId } from "../../raft/entry.ts";
 
-/** The space that is left at a mark: this share of the limit, and in a small store at least these bytes. */
-export type Mark = { readonly share: number; readonly bytes: number };
+/** The space that is left at a threshold: this share of the limit, and in a small store at least these bytes. */
+export type Threshold = { readonly share: number; readonly bytes: number };
 
-/** Beyond this mark, the leader no longer accepts a command merely because it is expected to free more than it adds. */
-export const nearlyFull: Mark = { share: 0.05, bytes: 90_000 };
+/** Beyond this threshold, the leader no longer accepts a command merely because it is expected to free more than it adds. */
+export const nearlyFull: Threshold = { share: 0.05, bytes: 90_000 };
 /**
  * The last of the space is only for commands that leave nothing behind. It is enough for the rows of one step of a
  * deletion.
  */
-export const reserve: Mark = { share: 0.03, bytes: 80_000 };
+export const reserve: Threshold = { share: 0.03, bytes: 80_000 };
 
-export function reaches(mark: Mark, size: StoreSize, moreBytes: number): boolean {
-  return moreBytes >= bytesBefore(mark, size);
+export function reaches(threshold: Threshold, size: StoreSize, moreBytes: number): boolean {
+  return moreBytes >= bytesBefore(threshold, size);
 }
 
-export function bytesBefore(mark: Mark, { bytes, limit }: StoreSize): number {
-  return limit - bytes - Math.max(mark.share * limit, mark.bytes);
+export function bytesBefore(threshold: Threshold, { bytes, limit }: StoreSize): number {
+  return limit - bytes - Math.max(threshold.share * limit, threshold.bytes);
 }
 
 /** More than a node writes between two measurements of its storage. */

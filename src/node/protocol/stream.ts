@@ -74,7 +74,7 @@ export interface StreamEnd {
  * release that does not know such limits must not serve the stream. It refuses this name, because the dot is not in
  * base64url.
  */
-export const limitedMark = "limited.";
+export const limitedMarker = "limited.";
 
 /**
  * A header of the request that opens a WebSocket: the time at which the client has to be authorized again, in

@@ -9,7 +9,7 @@
 import { decodeBase64Url } from "../../support/bytes/base64.ts";
 import { internalHeader } from "../protocol/calls.ts";
 import { parseJson } from "../../support/json/json.ts";
-import { callerHeader, limitedMark, type MessageReader, type StreamEnd, streamEnds } from "../protocol/stream.ts";
+import { callerHeader, limitedMarker, type MessageReader, type StreamEnd, streamEnds } from "../protocol/stream.ts";
 import { badRequest, headersOf, refuse } from "../base/answers.ts";
 import type { Freshness } from "../calls/client-requests.ts";
 import type { Node } from "../node.ts";
@@ -148,7 +148,7 @@ function endExpired(socket: WebSocket, answered: number): void {
 function nameIn({ headers }: Request): string | undefined {
   if (headers.get("upgrade")?.toLowerCase() !== "websocket") return undefined;
   const sent = headers.get(internalHeader.subscription) ?? "";
-  const bytes = decodeBase64Url(sent.startsWith(limitedMark) ? sent.slice(limitedMark.length) : sent);
+  const bytes = decodeBase64Url(sent.startsWith(limitedMarker) ? sent.slice(limitedMarker.length) : sent);
   return bytes && decoder.decode(bytes);
 }
 

@@ -120,10 +120,10 @@ export function addChecksum(before: number, bytes: Uint8Array): number {
  */
 export function addPage(before: number, { bytes, done }: EncodedPage): number {
   const sum = addChecksum(before, bytes);
-  return done ? addChecksum(sum, lastMark) : sum;
+  return done ? addChecksum(sum, lastMarker) : sum;
 }
 
-const lastMark = new Uint8Array([1]);
+const lastMarker = new Uint8Array([1]);
 
 function add(hash: number, word: number): number {
   const product = Math.imul(hash ^ word, 0x0100_0193);

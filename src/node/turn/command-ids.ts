@@ -18,7 +18,7 @@ import { commandIdBytes } from "../contract/versions.ts";
  * The last two bytes of each id. A command without an id can happen to end with them too. The only effect is that a
  * node keeps its result needlessly.
  */
-const mark = Uint8Array.of(0xc1, 0xd5);
+const marker = Uint8Array.of(0xc1, 0xd5);
 /**
  * About how many results a node keeps. That is enough, because a repetition comes within a round trip, or after an
  * election, during which nothing is applied.
@@ -31,8 +31,8 @@ const maxSearch = { entries: 8192, bytes: 4 * 1024 * 1024 } as const;
 
 /** @param request a random UUID */
 export function withId(command: Uint8Array, request: string): Uint8Array {
-  const id = Uint8Array.fromHex(request.replaceAll("-", "")).subarray(0, commandIdBytes - mark.length);
-  return concatenate([command, id, mark]);
+  const id = Uint8Array.fromHex(request.replaceAll("-", "")).subarray(0, commandIdBytes - marker.length);
+  return concatenate([command, id, marker]);
 }
 
 /**
@@ -70,7 +70,7 @@ export class RecentResults {
   }
 
   add(command: Uint8Array, index: number, result: Uint8Array): void {
-    if (command.at(-1) !== mark[1] || command.at(-2) !== mark[0] || result.length > maxResultBytes) return;
+    if (command.at(-1) !== marker[1] || command.at(-2) !== marker[0] || result.length > maxResultBytes) return;
     const id = idOf(command);
     if (this.byId.has(id)) return;
     this.byId.set(id, { done: true, index, result: result.slice() });

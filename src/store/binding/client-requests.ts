@@ -12,7 +12,7 @@ import { groupRoutes } from "../http/routes/groups.ts";
 import { addResources, groupBases } from "../http/routes/resource.ts";
 import { storeRoutes } from "../http/routes/store.ts";
 import { bindingTimeoutHeader, bindingUrl } from "../../client/transport/http.ts";
-import { parsePartition, partitionMark } from "../../client/base/partition-name.ts";
+import { parsePartition, partitionMarker } from "../../client/base/partition-name.ts";
 import type { Access } from "../service/access/access.ts";
 import { refuseRequestInMaintenance } from "../../group/base/maintenance.ts";
 import { ApiError } from "../../group/base/errors.ts";
@@ -67,9 +67,9 @@ function bindingApp(): ApiApp {
 /** If the client has named no group, inserts the group of the props into the path, or into the name of a partition. */
 function withGroup(request: Request, group: unknown): Request {
   const { url } = request;
-  if (url.startsWith(`${root}groups/${partitionMark}`)) {
+  if (url.startsWith(`${root}groups/${partitionMarker}`)) {
     const base = typeof group === "string" ? encodeURIComponent(group) : defaultGroup;
-    return new Request(url.replace(partitionMark, base + partitionMark), request);
+    return new Request(url.replace(partitionMarker, base + partitionMarker), request);
   }
   if (typeof group !== "string" || !url.startsWith(root) || url.startsWith(`${root}groups`)) return request;
   return new Request(`${root}groups/${encodeURIComponent(group)}/${url.slice(root.length)}`, request);

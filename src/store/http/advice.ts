@@ -34,7 +34,7 @@ export function asHttp(door: Pick<Advice, "mark">): Advice {
 export const httpAdvice = asHttp({});
 
 /** The first code of Unicode's private use area. The API's terms begin with no such character. */
-const firstMark = 0xe000;
+const firstMarker = 0xe000;
 
 /**
  * Spells a message, and finds its terms. For that it spells the message again, with each term's number in place of its
@@ -43,12 +43,12 @@ const firstMark = 0xe000;
 export function statementOf(text: ErrorMessage, advice = httpAdvice): Statement {
   const message = spell(text, advice);
   const used: object[] = [];
-  const mark: Advice["mark"] = (one) => String.fromCharCode(firstMark + used.push(one) - 1) + one.text.slice(1);
+  const mark: Advice["mark"] = (one) => String.fromCharCode(firstMarker + used.push(one) - 1) + one.text.slice(1);
   const marked = spell(text, advice === httpAdvice ? asHttp({ mark }) : { ...advice, mark });
   if (marked === message) return { message };
   const terms: Term[] = [];
   for (let at = 0; at < message.length; at += 1) {
-    if (marked[at] !== message[at]) terms.push({ ...used[marked.charCodeAt(at) - firstMark], at } as Term);
+    if (marked[at] !== message[at]) terms.push({ ...used[marked.charCodeAt(at) - firstMarker], at } as Term);
   }
   return { message, terms };
 }

@@ -159,7 +159,7 @@ export function decodeCursor(text: string): Uint8Array | undefined {
 }
 
 /** Ends the cursor of a reverse list. The client of 0.10.0 adds a second one. */
-const reverseMarks = /(?:\.r){1,2}$/;
+const reverseMarkers = /(?:\.r){1,2}$/;
 
 /** The cursor of a list of keys, which also has the list's direction. */
 export function encodeListCursor(key: Uint8Array | null, reverse: boolean): string | null {
@@ -176,8 +176,8 @@ export function decodeListCursor(
   reverse: boolean | undefined,
   refuse: (rule: string) => never,
 ): { readonly after: Uint8Array | null; readonly reverse: boolean } {
-  const wasReverse = reverseMarks.test(text);
-  const after = text === "" ? null : decodeCursor(text.replace(reverseMarks, ""));
+  const wasReverse = reverseMarkers.test(text);
+  const after = text === "" ? null : decodeCursor(text.replace(reverseMarkers, ""));
   if (after === undefined) return refuse(cursorRule);
   if (wasReverse && reverse === undefined) {
     return refuse("is from a reverse list, so set reverse to true to continue, or to false to turn back");

@@ -24,7 +24,7 @@ import {
   encodeProbe,
   type IdempotencyKey,
   isProbeResult,
-  type LineMarks,
+  type LineFlags,
   maxFirstLineBytes,
 } from "./idempotency.ts";
 import { buildAt, encodeWrite, isRefusal, outcomeIn, type StoreOutcome } from "./store.ts";
@@ -71,11 +71,11 @@ export function encodeLine(
   { build, nowMs, txn, isRead, expired }: TxnLine,
   once: IdempotencyKey | null,
   count: number,
-  marks: LineMarks,
+  flags: LineFlags,
 ): Promise<Uint8Array> {
-  if (once !== null && isRead) return encodeKeyCheck(txn, once, marks);
-  if (once !== null && expired !== undefined) return encodeProbe(txn, once, marks);
-  return encodeWrite(build, once, { maxAnswerBytes: Math.floor(maxBatchAnswerBytes / count), ...marks }, nowMs);
+  if (once !== null && isRead) return encodeKeyCheck(txn, once, flags);
+  if (once !== null && expired !== undefined) return encodeProbe(txn, once, flags);
+  return encodeWrite(build, once, { maxAnswerBytes: Math.floor(maxBatchAnswerBytes / count), ...flags }, nowMs);
 }
 
 /** A read between the writes of a batch or of a stream. */

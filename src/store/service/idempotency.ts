@@ -20,7 +20,7 @@ export interface IdempotencyKey {
   readonly session: string;
 }
 
-export type LineMarks = Pick<Command, "isLine" | "laterKeys">;
+export type LineFlags = Pick<Command, "isLine" | "laterKeys">;
 
 export const emptyTxn: TxnOperation = { kind: "txn", compares: [], success: [], failure: [] };
 
@@ -35,7 +35,7 @@ const probe: TxnOperation = { ...emptyTxn, success: [emptyTxn, emptyTxn] };
  * Encodes a command that does nothing, under the idempotency key of a transaction that only reads. It is refused if
  * another request has used the key, and renews the session of the key. As a line, it fixes the revision of the read.
  */
-export async function encodeKeyCheck(txn: TxnOperation, once: IdempotencyKey, line?: LineMarks): Promise<Uint8Array> {
+export async function encodeKeyCheck(txn: TxnOperation, once: IdempotencyKey, line?: LineFlags): Promise<Uint8Array> {
   return encodeCommand({ body: emptyTxn, ...line, idempotency: { ...once, fingerprint: await fingerprintOf(txn) } });
 }
 
@@ -45,7 +45,7 @@ export async function encodeKeyCheck(txn: TxnOperation, once: IdempotencyKey, li
  *
  * @param request the request to ask about. Any points in time in it must count from 1970
  */
-export async function encodeProbe(request: CommandBody, once: IdempotencyKey, line?: LineMarks): Promise<Uint8Array> {
+export async function encodeProbe(request: CommandBody, once: IdempotencyKey, line?: LineFlags): Promise<Uint8Array> {
   return encodeCommand({ body: probe, ...line, idempotency: { ...once, fingerprint: await fingerprintOf(request) } });
 }
 

@@ -6,7 +6,7 @@
  * it has found.
  */
 
-import { parsePartition, type Partition, partitionMark, partitionName } from "../../client/base/partition-name.ts";
+import { parsePartition, type Partition, partitionMarker, partitionName } from "../../client/base/partition-name.ts";
 import { listQuery } from "../model/operations.ts";
 import { decodeAnswer, encodeQuery } from "../model/query-codec.ts";
 import { parseJson } from "../../support/json/json.ts";
@@ -143,7 +143,7 @@ async function countMismatch(cluster: Reader, system: Target, { base, count }: P
     const names = answer.items.map(({ key }) => start + new TextDecoder().decode(key.subarray(prefix.length)));
     return names.map(parsePartition).find((one) => one?.base === base)?.count;
   };
-  const recorded = (await firstCount(base + partitionMark)) ?? count;
-  if (recorded === count || (await firstCount(`${base}${partitionMark}${count}.`)) === count) return null;
+  const recorded = (await firstCount(base + partitionMarker)) ?? count;
+  if (recorded === count || (await firstCount(`${base}${partitionMarker}${count}.`)) === count) return null;
   return `The number of partitions of ${base} is ${recorded}, not ${count}.`;
 }

@@ -9,12 +9,12 @@
 import { ByteReader, ByteWriter, MalformedError } from "./records.ts";
 
 /** The length that marks the end of a stream. Without it the stream was cut off. */
-const endMark = 0xffff_ffff;
+const endMarker = 0xffff_ffff;
 
 /** The length that marks the next part as a note about the stream. */
-const noteMark = 0xffff_fffe;
+const noteMarker = 0xffff_fffe;
 
-export const endOfParts = new ByteWriter(4).u32(endMark).finish();
+export const endOfParts = new ByteWriter(4).u32(endMarker).finish();
 
 /** One part of a stream. */
 export function encodeLengthPrefixed(part: Uint8Array): Uint8Array<ArrayBuffer> {
@@ -25,7 +25,7 @@ export function encodeLengthPrefixed(part: Uint8Array): Uint8Array<ArrayBuffer> 
  * Encodes a note: a number between two parts that is meant for the reader of the stream, such as the node's new term.
  */
 export function encodeNote(note: number): Uint8Array {
-  return new ByteWriter(16).u32(noteMark).bytes(new ByteWriter(8).u53(note).finish()).finish();
+  return new ByteWriter(16).u32(noteMarker).bytes(new ByteWriter(8).u53(note).finish()).finish();
 }
 
 export function encodeParts(parts: readonly Uint8Array[]): Uint8Array<ArrayBuffer> {
@@ -99,9 +99,9 @@ export class PartsReader {
   private begin(arrivedBytes: number): void {
     const length = new ByteReader(this.length).u32();
     this.filledBytes = 0;
-    this.ended = length === endMark;
-    this.isInNote ||= length === noteMark;
-    if (this.ended || length === noteMark) return;
+    this.ended = length === endMarker;
+    this.isInNote ||= length === noteMarker;
+    if (this.ended || length === noteMarker) return;
     if (length > this.maxPartBytes) {
       throw new MalformedError(`a part of ${length} bytes exceeds the limit of ${this.maxPartBytes}`);
     }

@@ -48,7 +48,7 @@ const largeRowSize = 600_000;
 /** JavaScript decodes invalid UTF-8 as this character. */
 const replacement = "\uFFFD";
 const decoder = new TextDecoder("utf-8", { fatal: true, ignoreBOM: true });
-const textMark = "t".charCodeAt(0);
+const textMarker = "t".charCodeAt(0);
 
 /** SQLite's documentation of datatypes, section 3.1. `ANY` converts nothing in a strict table. */
 export function affinityOf(type: string): Affinity {
@@ -183,7 +183,7 @@ function unmarked(value: Value, affinity: Affinity | undefined): Exact {
   }
   const marked = new Uint8Array(value);
   const bytes = marked.slice(1);
-  if (marked[0] !== textMark) return bytes;
+  if (marked[0] !== textMarker) return bytes;
   try {
     return decoder.decode(bytes);
   } catch {

@@ -9,7 +9,7 @@ import type { Sql } from "./sql.ts";
 import { listed, quoted } from "./table-shape.ts";
 
 const child = quoted("raft_staged_ (child)");
-const mark = "raft_skips_the_actions";
+const marker = "raft_skips_the_actions";
 
 /**
  * SQLite deletes a row before it runs the actions, and begins with those of the newest table. So this creates a new
@@ -26,7 +26,7 @@ export function deleteWithoutActions(sql: Sql, table: string, to: readonly strin
   const [parent, own] = [quoted(table), listed(key.map((_, at) => `k${at}`))];
   const target = to.length > 0 ? `${parent} (${listed(to)})` : parent;
   sql.exec(`CREATE TABLE ${child} (${own}, FOREIGN KEY (${own}) REFERENCES ${target} ON DELETE SET NULL)`);
-  sql.exec(`CREATE TRIGGER "raft_staged_ (stop)" BEFORE UPDATE ON ${child} BEGIN SELECT RAISE(FAIL, '${mark}'); END`);
+  sql.exec(`CREATE TRIGGER "raft_staged_ (stop)" BEFORE UPDATE ON ${child} BEGIN SELECT RAISE(FAIL, '${marker}'); END`);
   const rows = `FROM ${parent} WHERE ${key.map((column) => `${quoted(column)} IS NOT NULL`).join(" AND ")}`;
   const count = sql.exec<{ count: number }>(`SELECT count(*) AS count ${rows}`).toArray()[0]?.count ?? 0;
   for (let left = count; left > 0; left -= 1) {
@@ -34,7 +34,7 @@ export function deleteWithoutActions(sql: Sql, table: string, to: readonly strin
     try {
       sql.exec(`DELETE FROM ${parent} WHERE (${listed(key)}) = (SELECT ${own} FROM ${child})`);
     } catch (error) {
-      if (!String(error).includes(mark)) throw error;
+      if (!String(error).includes(marker)) throw error;
     }
   }
   sql.exec(`DROP TABLE ${child}`);

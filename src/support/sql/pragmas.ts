@@ -52,7 +52,7 @@ export interface SegmentPragmas {
  * Where we can't skip the action of a foreign key, such as `ON DELETE CASCADE`, a trigger aborts the statement instead.
  * Its error has this prefix and the name of the parent table, by which `refuseAction` recognizes it.
  */
-const actionMark = "raft_action_for ";
+const actionMarker = "raft_action_for ";
 /** Makes each `EXPLAIN` a new text, because the platform could reuse what it has compiled for earlier tables. */
 let explained = 0;
 
@@ -201,7 +201,7 @@ export class Pragmas {
 
   /** Throws the refusal if a trigger of `frameOfWrite` has caused this error. */
   refuseAction(error: unknown): void {
-    const parent = new RegExp(`^${actionMark}(.*?): SQLITE_CONSTRAINT`, "s").exec(
+    const parent = new RegExp(`^${actionMarker}(.*?): SQLITE_CONSTRAINT`, "s").exec(
       error instanceof Error ? error.message : "",
     )?.[1];
     if (parent === undefined) return;
@@ -234,7 +234,7 @@ export class Pragmas {
       ...old.map((value) => `${value} IS NOT NULL`),
       `NOT EXISTS (SELECT 1 FROM ${quoted(parent)} AS p WHERE ${isParent.join(" AND ") || "1"})`,
     ];
-    const stop = `ON ${quoted(child)} WHEN ${isLost.join(" AND ")} BEGIN SELECT RAISE(ABORT, ${literal(actionMark + parent)});`;
+    const stop = `ON ${quoted(child)} WHEN ${isLost.join(" AND ")} BEGIN SELECT RAISE(ABORT, ${literal(actionMarker + parent)});`;
     return [
       `BEFORE UPDATE OF ${listed(from)} ${stop}${mentionOfRow(this.sql, child)} END`,
       `BEFORE DELETE ${stop} END`,

@@ -11,7 +11,7 @@ import {
   columnOfRow,
   type Expression,
   readSearchWrites,
-  rowMark,
+  rowMarker,
   searchColumns,
   type SearchWrite,
 } from "./search-writes.ts";
@@ -23,9 +23,9 @@ export interface SearchRule {
   readonly content: string;
   readonly rowid: string;
   readonly columns: readonly string[];
-  /** SQL with `rowMark`. Undefined if all rows are indexed. */
+  /** SQL with `rowMarker`. Undefined if all rows are indexed. */
   readonly condition: string | undefined;
-  /** SQL with `rowMark`, one for each column. Undefined if these are the table's own columns. */
+  /** SQL with `rowMarker`, one for each column. Undefined if these are the table's own columns. */
   readonly values: readonly string[] | undefined;
   /** The columns of the table that the triggers read. */
   readonly sources: readonly string[];
@@ -111,7 +111,7 @@ export function isWhole({ condition, values }: SearchRule): boolean {
 /** Returns the SQL from after `SELECT` that gives the rowid and the texts of a row, if the index has it. */
 export function selectionOf(rule: SearchRule, row: string, source = ""): string {
   const values = [columnOfRow(rule.rowid), ...(rule.values ?? rule.columns.map(columnOfRow))];
-  return `${values.join(", ")}${source} WHERE ${rule.condition ?? "1"}`.replaceAll(rowMark, row);
+  return `${values.join(", ")}${source} WHERE ${rule.condition ?? "1"}`.replaceAll(rowMarker, row);
 }
 
 /** Returns the query of all that the index has. */

@@ -6,7 +6,7 @@ import { quoted, type SchemaEntry } from "./table-shape.ts";
 import { folded, type Token, tokensOf } from "./tokens.ts";
 
 /** Stands for the name of the row in an `Expression`. No SQL can have this character. */
-export const rowMark = "\0";
+export const rowMarker = "\0";
 
 export interface Expression {
   /** Equal for equal expressions, however they are spelled. */
@@ -165,7 +165,7 @@ const clauses = new Set(["group", "limit", "union", "except", "intersect", "join
 
 /** The plus removes the column's affinity, which `NEW` and `OLD` do not have either. */
 export function columnOfRow(column: string): string {
-  return `(+${rowMark}.${quoted(column)})`;
+  return `(+${rowMarker}.${quoted(column)})`;
 }
 
 /** Whether a condition only finds the trigger's own row, as `id = NEW.id` and `rowid = OLD.id` do. */

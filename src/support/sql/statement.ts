@@ -218,7 +218,7 @@ export function timeValues({ text, tokens }: Statement): readonly (string | numb
 }
 
 /** Is in the error of a statement of `withoutClock` that would have read the clock. */
-export const clockMark = "raft_reads_the_clock";
+export const clockMarker = "raft_reads_the_clock";
 
 /** Returns a statement that does the same, but fails where a value such as `'now'` would make `date` or the like read the clock. */
 export function withoutClock({ text, tokens }: Statement): string {
@@ -228,7 +228,7 @@ export function withoutClock({ text, tokens }: Statement): string {
   const guarded = (from: number, to: number): string => {
     const time = textOf(from, to, from);
     const isNow = `lower(substr(CAST((${time}) AS TEXT), 1, 10)) IN ('now', 'subsec', 'subsecond')`;
-    return ` CASE WHEN ${isNow} THEN json_extract('{}', '${clockMark}') ELSE (${time}) END`;
+    return ` CASE WHEN ${isNow} THEN json_extract('{}', '${clockMarker}') ELSE (${time}) END`;
   };
   const textOf = (from: number, to: number, guardedAt = -1): string => {
     let found = "";

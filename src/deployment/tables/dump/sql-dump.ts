@@ -12,7 +12,7 @@ import { isLocalName, isShownName } from "../../../support/sql/reserved-names.ts
 import type { RowBlock } from "../../../support/sql/page-codec.ts";
 import { listed, quoted } from "../../../support/sql/table-shape.ts";
 import { folded, tokensOf } from "../../../support/sql/tokens.ts";
-import { brokenDumpEnd, dumpEnd, dumpWarning } from "../../../support/dump-marks.ts";
+import { brokenDumpEnd, dumpEnd, dumpWarning } from "../../../support/dump-markers.ts";
 import { commentOf, literalOf } from "./literals.ts";
 import { storedJson } from "./stored-json.ts";
 

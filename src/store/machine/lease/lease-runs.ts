@@ -47,7 +47,7 @@ interface Run {
 
 export const leaseColumns = "id, ttl_ms, expires_at_ms, own_key";
 /** The id of the newest leases' row. That of each other run is its last lease's id, with this before the last two digits. */
-export const runMark = "+";
+export const runMarker = "+";
 /** A lease with a longer key has rows of its own. */
 export const maxRunKeyBytes = 200;
 /** The most granted leases among the newest. */
@@ -133,7 +133,7 @@ export class LeaseRuns {
   }
 
   private get firstRun(): Run {
-    return (this.first ??= this.read(runMark));
+    return (this.first ??= this.read(runMarker));
   }
 
   private runOf(id: LeaseId): Run | undefined {
@@ -215,7 +215,7 @@ export class LeaseRuns {
 /** The leases in a row of `kv_leases`. */
 export function leasesIn(row: LeaseRow): Lease[] {
   const { id, ttl_ms: ttlMs, expires_at_ms: expiresAtMs, own_key: ownKey } = row;
-  if (id.includes(runMark)) return [...runIn(row).leases.values()];
+  if (id.includes(runMarker)) return [...runIn(row).leases.values()];
   return [{ id, ttlMs, expiresAtMs, ownKey: ownKey === null ? null : latin1FromBytes(ownKey) }];
 }
 
@@ -231,7 +231,7 @@ function hundredOf(id: LeaseId): string {
 }
 
 function runIdOf(last: LeaseId): string {
-  return hundredOf(last) + runMark + last.slice(-2);
+  return hundredOf(last) + runMarker + last.slice(-2);
 }
 
 function writeRunLease(writer: ByteWriter, { id, ttlMs, expiresAtMs, ownKey, isRenewed, grant }: RunLease): void {

@@ -26,7 +26,15 @@ import {
 import type { Meta } from "../schema.ts";
 import type { Lease } from "./lease.ts";
 import type { LeaseOwners } from "./lease-owners.ts";
-import { type Grant, leaseColumns, type LeaseRow, LeaseRuns, leasesIn, maxRunKeyBytes, runMark } from "./lease-runs.ts";
+import {
+  type Grant,
+  leaseColumns,
+  type LeaseRow,
+  LeaseRuns,
+  leasesIn,
+  maxRunKeyBytes,
+  runMarker,
+} from "./lease-runs.ts";
 
 /** Shorter leases are extended to this, so that clients can keep them alive. */
 export const minTtlMs = 1000;
@@ -267,7 +275,7 @@ export class Leases {
   /** Leases whose time is over, the earliest first. */
   expired(nowMs: number, limit: number): Lease[] {
     this.runs.writeOlder();
-    const statement = `SELECT ${leaseColumns} FROM kv_leases WHERE expires_at_ms <= ? AND id <> '${runMark}'
+    const statement = `SELECT ${leaseColumns} FROM kv_leases WHERE expires_at_ms <= ? AND id <> '${runMarker}'
       ORDER BY expires_at_ms, id LIMIT ?`;
     const found: Lease[] = [];
     for (const row of this.sql.exec<LeaseRow>(statement, nowMs, limit).toArray()) {
@@ -311,16 +319,16 @@ export class Leases {
     // No lease returns to the newest ones, so the first page has all of them.
     const found: Lease[] = after === null ? [...this.runs.newest.values()].filter(isRenewed) : [];
     const full = this.sql
-      .exec<LeaseRow>(renewed, after ?? runMark, sinceMs)
+      .exec<LeaseRow>(renewed, after ?? runMarker, sinceMs)
       .toArray()
       .find((row) => found.push(...leasesIn(row).filter(isRenewed)) >= returned);
     const end = `SELECT id FROM kv_leases WHERE id > ? ORDER BY id LIMIT 1 OFFSET ${scanned - 1}`;
-    const last = full ?? this.sql.exec<{ id: string }>(end, after ?? runMark).toArray()[0];
+    const last = full ?? this.sql.exec<{ id: string }>(end, after ?? runMarker).toArray()[0];
     const leases = found.map(({ id, ttlMs, expiresAtMs, ownKey }) => {
       return { id, ttlMs, expiresAtMs, ownKey: ownKey === null ? null : bytesFromLatin1(ownKey) };
     });
     // The id of a run is no lease id, but its beginning is.
-    return { leases, next: last?.id.split(runMark)[0] ?? null };
+    return { leases, next: last?.id.split(runMarker)[0] ?? null };
   }
 
   /** The time at which the first lease expires. Null if there are none. */

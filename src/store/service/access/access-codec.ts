@@ -23,7 +23,7 @@ interface Encoded extends Pick<LimitedStream, "session" | "endsAtMs">, Partial<P
 }
 
 /** The first character of the encoded text. No session id begins with it, so a node can tell the two apart. */
-const mark = "\n";
+const marker = "\n";
 
 export function encodeLimitedStream({ session, access, endsAtMs }: LimitedStream): string {
   const { name, role, expiresAtMs, quotas, scope, prefixes, reads, writes } = access;
@@ -39,12 +39,12 @@ export function encodeLimitedStream({ session, access, endsAtMs }: LimitedStream
     prefixes: prefixes.map(latin1FromBytes),
     ...(!isUsual && { reads, writes }),
   };
-  return mark + JSON.stringify(encoded);
+  return marker + JSON.stringify(encoded);
 }
 
 /** Undefined for the session of a client without limits. */
 export function decodeLimitedStream(text: string): LimitedStream | undefined {
-  if (!text.startsWith(mark)) return undefined;
+  if (!text.startsWith(marker)) return undefined;
   // It comes from a Worker of this deployment.
   const { session, endsAtMs, grant, prefixes, ...ranges } = JSON.parse(text) as Encoded;
   return {

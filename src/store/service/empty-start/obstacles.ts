@@ -6,7 +6,7 @@
  * client has left out. Or it was created outside its jurisdiction.
  */
 
-import { parsePartition, partitionMark } from "../../../client/base/partition-name.ts";
+import { parsePartition, partitionMarker } from "../../../client/base/partition-name.ts";
 import { defaultGroup } from "../../../group/base/target.ts";
 import { deploymentTarget } from "../store-target.ts";
 import { ClusterClient } from "../../../group/client/cluster-client.ts";
@@ -126,7 +126,7 @@ async function checkOther(node: Surroundings, saved: Saved, other: string): Prom
 async function findPartitions(node: Surroundings): Promise<Obstacle | Unknown | null> {
   const { env, group } = node;
   if (parsePartition(group) !== null || !readAccessSettings(env).createGroupsByUse) return null;
-  const query = listQuery({ prefix: directoryKey("present", group + partitionMark), limit: 1, keysOnly: true });
+  const query = listQuery({ prefix: directoryKey("present", group + partitionMarker), limit: 1, keysOnly: true });
   const body = await node.askNeighbor(systemGroup, internalPath.query, encodeQuery(query));
   if (body === undefined) return "unknown";
   const answer = body && decodeAnswer(body);

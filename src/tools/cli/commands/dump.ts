@@ -7,7 +7,7 @@ import { readDump } from "../../../client/administration/dump-reader.ts";
 import type { RaftAdmin } from "../../../client/index.ts";
 import { exportParts } from "../../../deployment/tables/dump/export-parts.ts";
 import { sqlDump } from "../../../deployment/tables/dump/sql-dump.ts";
-import { dumpWarning } from "../../../support/dump-marks.ts";
+import { dumpWarning } from "../../../support/dump-markers.ts";
 import { type Context, contextOf, parseName } from "../context.ts";
 import { CliError, exitCode, messageOf } from "../exit.ts";
 import { visible } from "../terminal/visible.ts";

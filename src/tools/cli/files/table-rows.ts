@@ -46,21 +46,26 @@ export function parseTable(text: string, separator: string, skippedLines: number
 }
 
 /** Replaces a quote while the text is parsed. It is a private-use character. */
-const quoteMark = "\uE000";
+const quoteMarker = "\uE000";
 
 /**
  * Parses a table as spreadsheets do: a quote is an ordinary character if its cell does not begin with a quote, as in
  * `5" pipe`. Returns undefined if the table can't be parsed that way either.
  */
 function withInnerQuotes(text: string, separator: string, read: (marked: string) => Row[]): Row[] | undefined {
-  if (text.includes(quoteMark)) return undefined;
+  if (text.includes(quoteMarker)) return undefined;
   const end = `\\u${separator.charCodeAt(0).toString(16).padStart(4, "0")}\\r\\n`;
   const cell = new RegExp(`"(?:[^"]|"")*"|[^"${end}][^${end}]*`, "g");
   // A spreadsheet reads `="007"` as the text 007. Such a cell is ambiguous, so its quotes are not replaced, and it
   // remains an error.
-  const marked = text.replaceAll(cell, (found) => (/^(?:"|=")/.test(found) ? found : found.replaceAll('"', quoteMark)));
+  const marked = text.replaceAll(cell, (found) =>
+    /^(?:"|=")/.test(found) ? found : found.replaceAll('"', quoteMarker),
+  );
   try {
-    return read(marked).map(({ cells, line }) => ({ cells: cells.map((one) => one.replaceAll(quoteMark, '"')), line }));
+    return read(marked).map(({ cells, line }) => ({
+      cells: cells.map((one) => one.replaceAll(quoteMarker, '"')),
+      line,
+    }));
   } catch {
     return undefined;
   }

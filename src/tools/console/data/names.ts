@@ -5,22 +5,22 @@ import { matchesFilter } from "../input.ts";
 const decoder = new TextDecoder("utf-8", { fatal: true, ignoreBOM: true });
 const encoder = new TextEncoder();
 /** Begins a key in hexadecimal. No other key in an address has it. */
-const hexMark = "\u0000x";
+const hexMarker = "\u0000x";
 
 /** The key as text if it is UTF-8, otherwise its bytes in hexadecimal. */
 export function nameOf(key: Uint8Array): string {
   try {
     const text = decoder.decode(key);
-    return text.startsWith(hexMark) ? hexMark + key.toHex() : text;
+    return text.startsWith(hexMarker) ? hexMarker + key.toHex() : text;
   } catch {
-    return hexMark + key.toHex();
+    return hexMarker + key.toHex();
   }
 }
 
 export function bytesOfName(name: string): Uint8Array {
-  const digits = name.slice(hexMark.length);
+  const digits = name.slice(hexMarker.length);
   // A name can come from an address that was edited or cut.
-  const isHex = name.startsWith(hexMark) && /^(?:[\da-f]{2})*$/i.test(digits);
+  const isHex = name.startsWith(hexMarker) && /^(?:[\da-f]{2})*$/i.test(digits);
   return isHex ? Uint8Array.fromHex(digits) : encoder.encode(name);
 }
 
@@ -46,7 +46,7 @@ function escaped(character: string, sequence: string | undefined): string {
 
 /** Returns a name with its invisible characters spelled out, and with `␣` for each blank that would not be seen. */
 export function shownName(name: string): string {
-  if (name.startsWith(hexMark)) return `0x${name.slice(hexMark.length)}`;
+  if (name.startsWith(hexMarker)) return `0x${name.slice(hexMarker.length)}`;
   return shownText(name).replaceAll(hiddenBlanks, "␣");
 }
 
@@ -57,7 +57,7 @@ export function shownText(text: string): string {
 
 /** Whether a name contains the typed text, as it is stored, as it is shown, or without its invisible characters. */
 export function matchesName(typed: string, name: string): boolean {
-  if (name.startsWith(hexMark)) return matchesFilter(typed, shownName(name));
+  if (name.startsWith(hexMarker)) return matchesFilter(typed, shownName(name));
   const visible = (text: string): string => text.replaceAll(/\p{Default_Ignorable_Code_Point}/gu, "").normalize();
   return (
     matchesFilter(typed, name, shownName(name)) ||

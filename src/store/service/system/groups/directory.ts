@@ -9,7 +9,7 @@
  * linearizable read.
  */
 
-import { groupsNamed, parsePartition, partitionMark } from "../../../../client/base/partition-name.ts";
+import { groupsNamed, parsePartition, partitionMarker } from "../../../../client/base/partition-name.ts";
 import { isIdentifier } from "../../../../support/settings/env.ts";
 import type { Compare, Operation } from "../../../model/model.ts";
 import { deleteOperation, keyHas, listQuery, oneKey, putOperation, single } from "../../../model/operations.ts";
@@ -117,7 +117,7 @@ export class GroupDirectory {
   /** The group of this name and its partitions, as far as they have an entry of this kind. */
   async named(folder: Folder, name: string, mayBeStale: boolean): Promise<string[]> {
     const pageAfter = (after: string | null): Promise<GroupPage> =>
-      this.stored(folder, after, pageGroups, mayBeStale, name + partitionMark);
+      this.stored(folder, after, pageGroups, mayBeStale, name + partitionMarker);
     const [own, first] = await Promise.all([this.stored(folder, null, 1, mayBeStale, name), pageAfter(null)]);
     const groups = [...(folder === "present" ? [defaultGroup] : []), ...own.groups, ...first.groups];
     for (let page = first; page.next !== null; groups.push(...page.groups)) page = await pageAfter(page.next);
@@ -186,7 +186,7 @@ export class GroupDirectory {
   /** Whether the nodes refuse a name because it has partitions. They serve it if it had data before those. */
   private async isRefusedName(group: string): Promise<boolean> {
     if (parsePartition(group) !== null) return false;
-    if ((await this.stored("present", null, 1, true, group + partitionMark)).groups.length === 0) return false;
+    if ((await this.stored("present", null, 1, true, group + partitionMarker)).groups.length === 0) return false;
     const named = new StoreClient(this.store.cluster, { ...this.store.target, group });
     return (await named.query("status", { kind: "status" }).catch(ignoring("group_not_found"))) === undefined;
   }
