@@ -2,7 +2,7 @@
 
 import { expect, test, vi } from "vitest";
 import { migrationHistory } from "../harness/migration-history.ts";
-import { decodeRecord } from "../../src/classes/machine/log-record.ts";
+import { decodeLogRecord } from "../../src/classes/machine/log-record.ts";
 import { readStatements } from "../../src/support/sql/statement.ts";
 import type { Sql } from "../../src/support/sql/sql.ts";
 import { Random } from "../simulation/core/random.ts";
@@ -74,7 +74,7 @@ function definitionsOf(sql: Sql): unknown {
 }
 
 function loggedStatements({ log: [first] }: ClassNode): readonly string[] {
-  const record = decodeRecord(first?.command ?? new Uint8Array());
+  const record = decodeLogRecord(first?.command ?? new Uint8Array());
   return "changes" in record ? record.changes.map(({ statement }) => statement) : [];
 }
 

@@ -13,7 +13,7 @@ import type { Sql } from "../../support/sql/sql.ts";
 import { readMark, writeMark } from "../base/marks.ts";
 import { keyedTables, shareRowids } from "./common-rowids.ts";
 import { modeTable, withQuietTrigger } from "../tables/fence.ts";
-import type { Recorder } from "../tables/recorder.ts";
+import type { WriteSetRecorder } from "../tables/write-set-recorder.ts";
 import type { RowCapture } from "../tables/row-capture.ts";
 import { readStatements } from "../../support/sql/statement.ts";
 import type { WatchedSchema } from "../tables/watched-schema.ts";
@@ -41,7 +41,7 @@ export function markMigrated(sql: Sql, schema: WatchedSchema): void {
 }
 
 /** Call it before the code of a migration. @param sql is not recorded */
-export function takeOverLeftovers(sql: Sql, capture: RowCapture, recorder: Recorder): void {
+export function takeOverLeftovers(sql: Sql, capture: RowCapture, recorder: WriteSetRecorder): void {
   const define = (text: string): void => {
     for (const one of readStatements(text)) {
       capture.define(one, [], { before: [], after: [] }, () => sql.exec(one.text));

@@ -7,7 +7,7 @@
  */
 
 import { withQuietTrigger } from "../tables/fence.ts";
-import { type Change, changeOf } from "../tables/recorder.ts";
+import { type Change, changeOf } from "../tables/write-set-recorder.ts";
 import { addsColumn, type Statement, tableAfter } from "../../support/sql/statement.ts";
 
 export function lacksDefinition(error: unknown): boolean {

@@ -22,7 +22,7 @@ import { missingName, needsName, storeIdentity, storeName } from "../calls/ids.t
 import { namesPartTable } from "./part-tables.ts";
 import { dropEarlierValues, hasEarlierValues, keepEarlierValues } from "../earlier-releases/earlier-values.ts";
 import { markMigrated, mayHaveLeftovers, takeOverLeftovers } from "../earlier-releases/leftovers.ts";
-import { type Change, maxChangeBytes } from "../tables/recorder.ts";
+import { type Change, maxChangeBytes } from "../tables/write-set-recorder.ts";
 import { type History, isLong } from "../tables/row-capture.ts";
 import { isStorageFailure } from "../base/replicated-class.ts";
 import type { Moment } from "../sandbox/deterministic-globals.ts";

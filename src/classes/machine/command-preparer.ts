@@ -32,7 +32,7 @@ import type { CommandRunner } from "./command-runner.ts";
 import type { DeferredCall } from "../sandbox/deferred-calls.ts";
 import type { FirstUse } from "./first-use.ts";
 import type { FatalTimers } from "./fatal-timers.ts";
-import { encodeNoMigration, encodeRecord, type MigrationRecord } from "./log-record.ts";
+import { encodeNoMigration, encodeLogRecord, type MigrationRecord } from "./log-record.ts";
 import type { Methods } from "./methods.ts";
 import type { TrialResults } from "./trial-results.ts";
 import { partNumbers } from "../base/parts.ts";
@@ -353,7 +353,7 @@ export class CommandPreparer {
       const result =
         this.host.commands.earlierResult(decodeCommand(command)) ??
         encodeResult({ kind: "threw", error: asNeedingDeploy(error) }, "");
-      return encodeRecord({ kind: "command", timeMs: state.timeMs, kept: null, result, changes: [] });
+      return encodeLogRecord({ kind: "command", timeMs: state.timeMs, kept: null, result, changes: [] });
     }
     const { space } = this.host.methods;
     const { refusals } = space;
@@ -367,7 +367,7 @@ export class CommandPreparer {
     if (record.isRead === true && !journal.hasBatch) return withoutEntry(record.result);
     this.host.trial.add(record);
     state.timeMs = record.timeMs;
-    const entries = [...(migration ?? []), ...encodeRecord(record)];
+    const entries = [...(migration ?? []), ...encodeLogRecord(record)];
     journal.prepared(next.index + entries.length - 1, record.changes);
     return entries;
   }
@@ -407,8 +407,8 @@ export class CommandPreparer {
       result = encodeResult({ kind: "threw", error }, "");
     }
     if (record !== null) methods.journal.prepared(next.index, record.changes);
-    const answer = encodeRecord({ kind: "command", timeMs: state.timeMs, kept: null, result, changes: [] });
-    return [...(record === null ? [] : encodeRecord(record)), ...answer];
+    const answer = encodeLogRecord({ kind: "command", timeMs: state.timeMs, kept: null, result, changes: [] });
+    return [...(record === null ? [] : encodeLogRecord(record)), ...answer];
   }
 
   /** Only its entries stay in memory while the command awaits. */
@@ -417,7 +417,7 @@ export class CommandPreparer {
     const isBlank = state.version === 0 && !isUse(decodeCommand(command));
     const record = yield* state.advance(next, isBlank);
     if (record !== null) this.host.methods.journal.prepared(next.index, record.changes);
-    return record && encodeRecord(record);
+    return record && encodeLogRecord(record);
   }
 }
 

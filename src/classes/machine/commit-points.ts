@@ -8,7 +8,7 @@
  */
 
 import type { ClassSql, SqlHost } from "../tables/class-sql.ts";
-import type { Change, Recorder } from "../tables/recorder.ts";
+import type { Change, WriteSetRecorder } from "../tables/write-set-recorder.ts";
 
 /**
  * Each point records the rows that have changed since the previous one, so a row that a loop updates enters the record
@@ -28,7 +28,7 @@ export interface Aborted extends Omit<Point, "length"> {
 }
 
 interface CommitHost extends Pick<SqlHost, "capture"> {
-  readonly recorder: Recorder;
+  readonly recorder: WriteSetRecorder;
 }
 
 /**
@@ -39,7 +39,7 @@ export class CommitPoints {
   aborted: Aborted | null = null;
   private readonly host: CommitHost;
   private readonly sql: ClassSql;
-  private readonly start: Pick<Recorder, "length" | "bytes">;
+  private readonly start: Pick<WriteSetRecorder, "length" | "bytes">;
   private last: Point;
   private count = 0;
   private isOverdue = false;

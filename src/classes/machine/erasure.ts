@@ -13,7 +13,7 @@ import { deleteAllDeletesAlarm } from "../../support/platform/observed.ts";
 import type { MethodsHost } from "./methods-host.ts";
 import type { ClassSql } from "../tables/class-sql.ts";
 import { modeTable } from "../tables/fence.ts";
-import { type Change, changeOf, maxChangeBytes } from "../tables/recorder.ts";
+import { type Change, changeOf, maxChangeBytes } from "../tables/write-set-recorder.ts";
 import { withoutChecks, withoutTriggers } from "../tables/row-edits.ts";
 import { hasRowsTable, rowsTableOf } from "../tables/search-rows.ts";
 import { refuseLongSearches } from "../../support/sql/key-searches.ts";

@@ -24,7 +24,7 @@ import {
   maxChangeBytes,
   recordBytesOf,
   WroteTooMuch,
-} from "../tables/recorder.ts";
+} from "../tables/write-set-recorder.ts";
 import { requireContent, requireCopies } from "../tables/table-rules.ts";
 import { rehearseSnapshot } from "../transfer/snapshot-rehearsal.ts";
 import type { Life } from "../wrapped/life.ts";

@@ -7,7 +7,7 @@
 
 import { laterFormat } from "../../support/bytes/later-format.ts";
 import { ByteReader, ByteWriter, MalformedError } from "../../support/bytes/records.ts";
-import { type Change, endsDefinitions } from "../tables/recorder.ts";
+import { type Change, endsDefinitions } from "../tables/write-set-recorder.ts";
 
 /** The first byte of each record. The commands that callers send begin with 1, so the two can't be confused. */
 const formatVersion = 3;
@@ -62,7 +62,7 @@ const kinds = ["command", "piece", "migration", "noMigration", "defining"] as co
 const wholeKinds = ["command", "migration"] as const;
 
 /** Returns the entries for the log, of which only a long record needs several. */
-export function encodeRecord(record: WholeRecord): readonly Uint8Array[] {
+export function encodeLogRecord(record: WholeRecord): readonly Uint8Array[] {
   const defines = record.changes.some(endsDefinitions);
   const version = record.kind === "command" && record.kept?.mayShare === true ? sharingVersion : formatVersion;
   const writer = begin(defines ? "defining" : record.kind, 256, version);
@@ -99,7 +99,7 @@ export function isOfMigration([version = 0, kind = 0, of = 0]: Uint8Array): bool
 }
 
 /** Throws a `MalformedError` for other bytes. */
-export function decodeRecord(bytes: Uint8Array): LogRecord {
+export function decodeLogRecord(bytes: Uint8Array): LogRecord {
   const reader = new ByteReader(bytes);
   const version = reader.u8();
   const isEarlier = version === earlierVersion;

@@ -3,7 +3,7 @@
 import type { PartTables } from "./part-tables.ts";
 import type { Parts, ReplicatedClass } from "../base/replicated-class.ts";
 import type { Runner } from "../base/steps.ts";
-import type { Recorder } from "../tables/recorder.ts";
+import type { WriteSetRecorder } from "../tables/write-set-recorder.ts";
 import type { Refusals } from "./refusals.ts";
 import type { StorageFaults } from "../sandbox/storage-faults.ts";
 import type { RowCapture } from "../tables/row-capture.ts";
@@ -14,7 +14,7 @@ export interface MethodsHost {
   readonly object: ReplicatedClass;
   readonly parts: Parts;
   readonly partTables: PartTables;
-  readonly recorder: Recorder;
+  readonly recorder: WriteSetRecorder;
   readonly capture: RowCapture;
   readonly runner: Runner;
   readonly refusals: Refusals;

@@ -26,7 +26,7 @@ import {
   endsDefinitions,
   maxChangeBytes,
   WroteTooMuch,
-} from "../tables/recorder.ts";
+} from "../tables/write-set-recorder.ts";
 import { type Constructed, Construction, constructorName, type RunCode } from "../instance/construction.ts";
 import { Instance } from "../instance/instances.ts";
 import type { MethodsHost } from "./methods-host.ts";

@@ -6,7 +6,7 @@
  */
 
 import type { Sql } from "../../support/sql/sql.ts";
-import { decodeRecord, type Piece, type WholeRecord } from "./log-record.ts";
+import { decodeLogRecord, type Piece, type WholeRecord } from "./log-record.ts";
 
 export class Pieces {
   private readonly sql: Sql;
@@ -43,7 +43,7 @@ export class Pieces {
       whole.set(piece, at);
       at += piece.length;
     }
-    const record = decodeRecord(whole);
+    const record = decodeLogRecord(whole);
     if (record.kind !== "command" && record.kind !== "migration") throw new Error(`pieces of a ${record.kind}`);
     return record;
   }

@@ -8,7 +8,7 @@
  */
 
 import { decodeValue } from "../codec/values.ts";
-import type { Change } from "../tables/recorder.ts";
+import type { Change } from "../tables/write-set-recorder.ts";
 import { valuesTable, valueStatements } from "../tables/stored-values.ts";
 
 /** The positions in a list of changes that only grows. */

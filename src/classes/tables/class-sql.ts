@@ -21,7 +21,7 @@ import { OpenCursors } from "../../support/sql/open-cursors.ts";
 import { ReadCursor } from "../../support/sql/read-cursor.ts";
 import { hasActions } from "../../support/sql/key-actions.ts";
 import { mayHaveFailedInAction } from "./reach.ts";
-import { type Change, changeOf } from "./recorder.ts";
+import { type Change, changeOf } from "./write-set-recorder.ts";
 import {
   failureOf,
   isStorageFailure,

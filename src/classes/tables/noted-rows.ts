@@ -11,7 +11,7 @@ import { type Exact, joined, maxValues, readExact, streamExact, sizeOf } from ".
 import type { Value } from "../../support/sql/insert-rows.ts";
 import type { Sql } from "../../support/sql/sql.ts";
 import { BoundedMap } from "../../support/memory/bounded-map.ts";
-import { type Change, maxChangeBytes, maxChangedValues } from "./recorder.ts";
+import { type Change, maxChangeBytes, maxChangedValues } from "./write-set-recorder.ts";
 import { ChangeList, type TableEdits } from "./row-edits.ts";
 import { noted, type WatchedSchema, type WatchedTable } from "./watched-schema.ts";
 

@@ -11,7 +11,7 @@ import { rebuilding } from "../../support/sql/definitions.ts";
 import { folded, tokensOf } from "../../support/sql/tokens.ts";
 import { BoundedMap } from "../../support/memory/bounded-map.ts";
 import { changedBy, mayCascadeInOtherOrder, mayPassUnstored, readsSearch, replacedUnseen } from "./reach.ts";
-import { type Change, changeOf } from "./recorder.ts";
+import { type Change, changeOf } from "./write-set-recorder.ts";
 import { withoutChecks } from "./row-edits.ts";
 import {
   hasDates,

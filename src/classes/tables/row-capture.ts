@@ -34,11 +34,11 @@ import {
   endsDefinitions,
   maxChangeBytes,
   maxChangedRows,
-  type Recorder,
+  type WriteSetRecorder,
   repeat,
   tooManyRows,
   WroteTooMuch,
-} from "./recorder.ts";
+} from "./write-set-recorder.ts";
 import { repeatable, statementsMark, type Written } from "./repeatable.ts";
 import { countInserted, statementsOf, type TableEdits, withoutChecks, withoutTriggers } from "./row-edits.ts";
 import { withSamples } from "./samples.ts";
@@ -131,7 +131,7 @@ export class RowCapture {
   /** Null unless the steps of a migration are running that may be replaced by their outcome. */
   history: History | null = null;
   private readonly sql: Sql;
-  private readonly recorder: Recorder;
+  private readonly recorder: WriteSetRecorder;
   /** The tables of the class as they were last read. Null after a definition, which our triggers may no longer fit. */
   private watched: WatchedSchema | null = null;
   /**
@@ -147,7 +147,7 @@ export class RowCapture {
   private isNoting: boolean | null = null;
 
   /** @param sql the node's database itself, whose statements do not enter the record */
-  constructor(sql: Sql, recorder: Recorder) {
+  constructor(sql: Sql, recorder: WriteSetRecorder) {
     this.sql = sql;
     this.recorder = recorder;
     createFence(sql);

@@ -13,7 +13,7 @@ import { type Exact, insertExact, maxValues, placeholderOf } from "../../support
 import type { Value } from "../../support/sql/insert-rows.ts";
 import { emptyCursor, type Sql, type SqlCursor, type SqlRow } from "../../support/sql/sql.ts";
 import { modeTable } from "./fence.ts";
-import { type Change, changeOf } from "./recorder.ts";
+import { type Change, changeOf } from "./write-set-recorder.ts";
 import { refersToItself, type WatchedSchema, type WatchedTable } from "./watched-schema.ts";
 
 type Row = readonly Exact[];

@@ -12,7 +12,7 @@ import { compareKey, quoted, toRead } from "../../support/sql/table-shape.ts";
 import { type Exact, joined, readExact } from "../../support/sql/exact.ts";
 import type { Value } from "../../support/sql/insert-rows.ts";
 import type { Sql } from "../../support/sql/sql.ts";
-import type { Change } from "./recorder.ts";
+import type { Change } from "./write-set-recorder.ts";
 import type { WatchedSchema, WatchedTable } from "./watched-schema.ts";
 
 /**

@@ -19,7 +19,7 @@ import { storedName, storeName } from "../calls/ids.ts";
 import { type Command, encodePartCommand } from "../codec/call-codec.ts";
 import type { Effects } from "../effects/effects.ts";
 import { wakeMark } from "../effects/paused-work.ts";
-import type { Change } from "../tables/recorder.ts";
+import type { Change } from "../tables/write-set-recorder.ts";
 import { decodeValue } from "../codec/values.ts";
 import { blankMark, bringsObject, isUse, occupancyOf } from "./occupancy.ts";
 import { noticePauseMs, verifyEveryMs } from "../../node/catalog/notifier.ts";

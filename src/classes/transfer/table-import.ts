@@ -51,7 +51,13 @@ import {
 } from "./row-checks.ts";
 import { changeHold, type HoldStep, requireRestoreHold } from "./restore-hold.ts";
 import type { Clock, CommandContext } from "../base/parts.ts";
-import { type Change, changeOf, maxChangeBytes, recordBytesOf, type Recorder } from "../tables/recorder.ts";
+import {
+  type Change,
+  changeOf,
+  maxChangeBytes,
+  recordBytesOf,
+  type WriteSetRecorder,
+} from "../tables/write-set-recorder.ts";
 import { failureOf, isStorageFailure, tableVersionIn } from "../base/replicated-class.ts";
 import type { RowCapture } from "../tables/row-capture.ts";
 import { withoutChecks, withoutTriggers } from "../tables/row-edits.ts";
@@ -139,7 +145,7 @@ export interface ImportHost {
   readonly adoption?: Adoption;
   /** The node's database itself. Writes through this handle do not enter the record for the log. */
   readonly sql: Sql;
-  readonly recorder: Recorder;
+  readonly recorder: WriteSetRecorder;
   readonly capture: RowCapture;
   readonly runner: Pick<Runner, "undone">;
   readonly parts: { readonly effects: Effects };

@@ -23,7 +23,7 @@ export interface FoundNodes {
 }
 
 /** The nodes that have ever founded or joined a group. Null if the record does not respond. */
-export async function readRecord(
+export async function readMemberRecord(
   cluster: ClusterClient,
   target: Target,
   name: string = memberRecord.node,
@@ -48,7 +48,7 @@ export async function deleteRegionalRecords(
 /** Finds the present members, former ones, and the nodes on which the group would begin again. */
 export async function findNodes(cluster: ClusterClient, target: Target): Promise<FoundNodes> {
   const [recorded, report] = await Promise.all([
-    readRecord(cluster, target),
+    readMemberRecord(cluster, target),
     reportGroup(cluster, target).catch(ignoring("group_deleted")),
   ]);
   const statuses = report?.statuses ?? [];

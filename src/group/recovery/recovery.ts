@@ -19,7 +19,7 @@ import {
 import { awaitUpTo, Backoff } from "../../support/time/time.ts";
 import type { ClusterClient, NodeAnswer } from "../client/cluster-client.ts";
 import { ApiError, ignoring, isMembershipRefusal, notUnderstood, withPeriod } from "../base/errors.ts";
-import { readRecord } from "../administration/recorded-nodes.ts";
+import { readMemberRecord } from "../administration/recorded-nodes.ts";
 import { askStatus, hasWorkingMajority, maxStatusMs, reportGroup } from "../administration/node-status.ts";
 import { walkMembers } from "../routing/health/member-walk.ts";
 import { regionalRecords } from "../routing/node-client.ts";
@@ -166,7 +166,7 @@ async function askEveryone(
   // The main record may be incomplete.
   const records = [memberRecord.node, ...regionalRecords.map(({ id }) => id)].map(async (name) => {
     await repeat(async () => {
-      const record = await readRecord(cluster, { ...target, timeoutMs: maxRecordMs }, name);
+      const record = await readMemberRecord(cluster, { ...target, timeoutMs: maxRecordMs }, name);
       if (record !== null) read.set(name, record);
       return record !== null;
     });

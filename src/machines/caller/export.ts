@@ -20,7 +20,7 @@ import { type ExportSource, openSource } from "../../group/backups/export-source
 import { decodePage, definitionsIn } from "../../support/sql/page-codec.ts";
 import { folded } from "../../support/sql/tokens.ts";
 import { callOnce, explaining, persist, reminding } from "./transfer-calls.ts";
-import { readRecord } from "../../group/administration/recorded-nodes.ts";
+import { readMemberRecord } from "../../group/administration/recorded-nodes.ts";
 
 const failed = explaining("The export has failed.");
 
@@ -103,7 +103,7 @@ async function openExport(target: Target, suspended?: string): Promise<OpenExpor
 async function requireGroup(target: Target): Promise<void> {
   const cluster = clientOf(target);
   // The record also knows a group that has left the nodes of `RAFT_MEMBERS`.
-  const recorded = (await readRecord(cluster, target)) ?? [];
+  const recorded = (await readMemberRecord(cluster, target)) ?? [];
   if (recorded.length > 0 || (await cluster.existence(target)) !== "unused") return;
   throw new ApiError("group_not_found", `There is no group ${target.group}. Check its name and its binding.`);
 }

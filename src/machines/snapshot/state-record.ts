@@ -39,14 +39,14 @@ export interface StateRecord extends LocalPast {
 }
 
 /** Returns null if 0.9.0 has stored the tables, or has installed a snapshot since the record was saved. */
-export function readRecord(sql: Sql): StateRecord | null {
+export function readStateRecord(sql: Sql): StateRecord | null {
   if (!hasTable(sql, stateRecordView)) return null;
   const [row] = sql.exec<{ record: string; anchor: number | null }>(`SELECT * FROM ${stateRecordView}`).toArray();
   return row?.anchor === anchorOf(sql) ? (JSON.parse(row.record) as StateRecord) : null;
 }
 
 /** The record is a view, because a command may save it, and an `UPDATE` would show in that command's `changes()`. */
-export function saveRecord(sql: Sql, record: StateRecord): void {
+export function saveStateRecord(sql: Sql, record: StateRecord): void {
   const columns = `${literal(JSON.stringify(record))} AS record, ${anchorOf(sql)} AS anchor`;
   sql.exec(`DROP VIEW IF EXISTS ${stateRecordView}`);
   sql.exec(`CREATE VIEW ${stateRecordView} AS SELECT ${columns}`);

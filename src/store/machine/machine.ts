@@ -15,7 +15,7 @@ import { latin1FromBytes } from "../model/key-text.ts";
 import * as limits from "../model/limits.ts";
 import type { Command, CommandBody, CommandResult, LeaseId, StoreRefusal } from "../model/model.ts";
 import { namedKeys } from "../model/operations.ts";
-import { type RecordMarks, recordsIn } from "../model/restore-records.ts";
+import { type RestoreMarks, recordsIn } from "../model/restore-records.ts";
 import { encodeResult } from "../model/result-codec.ts";
 import { newestRules, since, supports, writtenRules } from "../model/rules.ts";
 import type { Retention } from "../model/retention.ts";
@@ -67,7 +67,7 @@ export interface StoreOptions {
    * Returns the marks (named numbers) in the group's configuration, which record the restores into the group
    * (`restore-records.ts`). They change responses, but never the state.
    */
-  readonly marks?: () => RecordMarks | undefined;
+  readonly marks?: () => RestoreMarks | undefined;
   /** How long after a lease's expiry the leader ends it (`RaftOptions.clockMarginMs`). Default: 0. */
   readonly graceMs?: number;
   readonly watch?: Partial<WatchLimits>;

@@ -13,7 +13,7 @@ import { hashSteps } from "./read/hash.ts";
 import { itemFrameBytes, itemSteps } from "./mvcc/items.ts";
 import { KeyHistory } from "./read/key-history.ts";
 import { bytesFromLatin1, keyRange, type KeyText, latin1FromBytes } from "../model/key-text.ts";
-import type { RecordMarks } from "../model/restore-records.ts";
+import type { RestoreMarks } from "../model/restore-records.ts";
 import { pageSteps, rangeOfList } from "./read/list.ts";
 import { leaseSteps, timeSteps } from "./read/past-facts.ts";
 import { RangeMemory, listSteps } from "./read/range.ts";
@@ -33,7 +33,7 @@ export class Queries {
   private readonly sessions: Sessions;
   private readonly maxAnswerBytes: number;
   private readonly stepWork: number;
-  private readonly marks: (() => RecordMarks | undefined) | undefined;
+  private readonly marks: (() => RestoreMarks | undefined) | undefined;
 
   /**
    * @param stepWork the work that a query does between two pauses, in scanned keys (`Pace`)
@@ -44,7 +44,7 @@ export class Queries {
     sessions: Sessions,
     maxAnswerBytes: number,
     stepWork = defaultStepWork,
-    marks?: () => RecordMarks | undefined,
+    marks?: () => RestoreMarks | undefined,
   ) {
     this.marks = marks;
     this.sessions = sessions;

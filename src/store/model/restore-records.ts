@@ -31,17 +31,19 @@ const kinds = {
   arrival: { slots: 0, fields: ["prefix", "last"] },
 } as const;
 
-export type RecordKind = keyof typeof kinds;
+export type RestoreRecordKind = keyof typeof kinds;
 /**
  * The fields of one record. A mark holds only a number, so `prefix` is the digest of the restored prefix (`digestOf`).
  */
-export type RestoreRecord<Kind extends RecordKind> = Readonly<Record<(typeof kinds)[Kind]["fields"][number], number>>;
+export type RestoreRecord<Kind extends RestoreRecordKind> = Readonly<
+  Record<(typeof kinds)[Kind]["fields"][number], number>
+>;
 /** `order` is higher for a later record, and 0 for a free slot. */
-export type StoredRecord<Kind extends RecordKind> = RestoreRecord<Kind> & {
+export type StoredRestoreRecord<Kind extends RestoreRecordKind> = RestoreRecord<Kind> & {
   readonly slot: number;
   readonly order: number;
 };
-export type RecordMarks = { readonly [name: `${string}.${string}`]: unknown };
+export type RestoreMarks = { readonly [name: `${string}.${string}`]: unknown };
 
 const checksums = 2 ** 32;
 export const emptyDigest = 0;
@@ -62,18 +64,21 @@ export function hasPrefix(key: Uint8Array, digest: number): boolean {
 }
 
 /** The oldest record comes first. */
-export function recordsIn<Kind extends RecordKind>(marks: RecordMarks | undefined, kind: Kind): StoredRecord<Kind>[] {
-  const records: StoredRecord<Kind>[] = [];
+export function recordsIn<Kind extends RestoreRecordKind>(
+  marks: RestoreMarks | undefined,
+  kind: Kind,
+): StoredRestoreRecord<Kind>[] {
+  const records: StoredRestoreRecord<Kind>[] = [];
   // Slots are first used in their order.
   for (let slot = 0; marks?.[`${kind}${slot}.order`] !== undefined; slot += 1) {
     const fields = ["order", ...kinds[kind].fields].map((field) => [field, marks[`${kind}${slot}.${field}`] ?? 0]);
-    records.push({ ...Object.fromEntries(fields), slot } as StoredRecord<Kind>);
+    records.push({ ...Object.fromEntries(fields), slot } as StoredRestoreRecord<Kind>);
   }
   return records.filter(({ order }) => order > 0).sort((one, other) => one.order - other.order);
 }
 
 /** The restores from other groups. */
-export function arrivalsIn(marks: RecordMarks | undefined): Omit<RestoreRecord<"rollback">, "first" | "spared">[] {
+export function arrivalsIn(marks: RestoreMarks | undefined): Omit<RestoreRecord<"rollback">, "first" | "spared">[] {
   const earlier = recordsIn(marks, "arrival").map(({ prefix, last }) => ({ prefix, last, from: last }));
   return [...earlier, ...recordsIn(marks, "rollback").filter(({ first }) => first === 1)];
 }
@@ -82,11 +87,11 @@ export function arrivalsIn(marks: RecordMarks | undefined): Omit<RestoreRecord<"
  * Returns the changes of the marks that add a record, or no changes if the record is already stored. If no slot is
  * free, the new record replaces the oldest one.
  */
-export function adding<Kind extends RecordKind>(
-  marks: RecordMarks,
+export function adding<Kind extends RestoreRecordKind>(
+  marks: RestoreMarks,
   kind: Kind,
   record: RestoreRecord<Kind>,
-): RecordMarks {
+): RestoreMarks {
   const records = recordsIn(marks, kind);
   const isStoredIn = (slot: number): boolean =>
     Object.entries(record).every(([field, value]) => marks[`${kind}${slot}.${field}`] === value);
@@ -98,7 +103,10 @@ export function adding<Kind extends RecordKind>(
 }
 
 /** Returns the changes of the marks that free the slots of these records. */
-export function removing<Kind extends RecordKind>(kind: Kind, records: readonly StoredRecord<Kind>[]): RecordMarks {
+export function removing<Kind extends RestoreRecordKind>(
+  kind: Kind,
+  records: readonly StoredRestoreRecord<Kind>[],
+): RestoreMarks {
   return Object.fromEntries(records.map(({ slot }) => [`${kind}${slot}.order`, 0]));
 }
 
@@ -106,7 +114,7 @@ export function removing<Kind extends RecordKind>(kind: Kind, records: readonly 
  * Widens the second oldest record of a rollback to cover the oldest, whose slot is about to be reused. Otherwise the
  * retry of a write that the oldest rollback has undone would report success.
  */
-function mergingOldestRollbacks(marks: RecordMarks): RecordMarks {
+function mergingOldestRollbacks(marks: RestoreMarks): RestoreMarks {
   const [oldest, next] = recordsIn(marks, "rollback");
   if (oldest === undefined || next === undefined) return {};
   return marksOf("rollback", next.slot, {
@@ -118,6 +126,6 @@ function mergingOldestRollbacks(marks: RecordMarks): RecordMarks {
   });
 }
 
-function marksOf(kind: RecordKind, slot: number, fields: Readonly<Record<string, number>>): RecordMarks {
+function marksOf(kind: RestoreRecordKind, slot: number, fields: Readonly<Record<string, number>>): RestoreMarks {
   return Object.fromEntries(Object.entries(fields).map(([field, value]) => [`${kind}${slot}.${field}`, value]));
 }

@@ -25,7 +25,7 @@ import { errorOf, isTransient } from "../../client/base/errors.ts";
 import { companionPrefixes } from "../../store/model/companions.ts";
 import { isCarried } from "../../store/model/private-keys.ts";
 import { dumpedValue, jsonOf, maxKeyBytes, textOf } from "./bytes.ts";
-import { type FileRecord, hasRoundedNumber } from "./files/record.ts";
+import { type FileRecord, hasRoundedNumber } from "./files/file-record.ts";
 import { linesOf } from "./lines.ts";
 import { changeOf, copyOf, type ExportLine, leaseOf, statusOf } from "./raft-json.ts";
 import type {

@@ -21,7 +21,7 @@ import type {
   Txn,
   TypedTxnResult,
 } from "../../client/index.ts";
-import type { FileRecord } from "./files/record.ts";
+import type { FileRecord } from "./files/file-record.ts";
 import { RaftError } from "../../client/index.ts";
 
 export interface EntriesOptions {

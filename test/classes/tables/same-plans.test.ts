@@ -1,8 +1,8 @@
 /** Tests statements that go to the log in place of their rows: SQLite plans them by the triggers that a node has. */
 
 import { expect, test } from "vitest";
-import { encodeRecord } from "../../../src/classes/machine/log-record.ts";
-import { changeOf } from "../../../src/classes/tables/recorder.ts";
+import { encodeLogRecord } from "../../../src/classes/machine/log-record.ts";
+import { changeOf } from "../../../src/classes/tables/write-set-recorder.ts";
 import type { Sql } from "../../../src/support/sql/sql.ts";
 import { ClassNode, TestClass, write } from "../class-node.ts";
 import { exactRows } from "../copies.ts";
@@ -69,7 +69,7 @@ test.each([false, true])(
     const [led, earlier] = withAndWithoutTriggers();
     const node = restarts ? new ClassNode(new Items(), { sql: led.sql }) : led;
     const record = { timeMs: 0, kept: null, result: new Uint8Array(), changes: [changeOf(renumber)] };
-    for (const command of encodeRecord({ kind: "command", ...record })) {
+    for (const command of encodeLogRecord({ kind: "command", ...record })) {
       node.commit({ index: led.index + 1, term: 2, timeMs: 0, command, rules: 1 });
     }
     earlier.exec(renumber);

@@ -13,7 +13,7 @@ import {
 import { pageOf } from "../../../src/classes/transfer/table-pages.ts";
 import { valuesShape } from "../../../src/classes/transfer/plain-values.ts";
 import { StoredValues } from "../../../src/classes/tables/stored-values.ts";
-import { Recorder } from "../../../src/classes/tables/recorder.ts";
+import { WriteSetRecorder } from "../../../src/classes/tables/write-set-recorder.ts";
 import { RowCapture } from "../../../src/classes/tables/row-capture.ts";
 import { decodeValue, encodeValue } from "../../../src/classes/codec/values.ts";
 import type { Sql } from "../../../src/support/sql/sql.ts";
@@ -33,7 +33,7 @@ const content = (sql: Sql): unknown => [
 ];
 
 function take(sql: NodeSql, page: ImportStep) {
-  const recorder = new Recorder();
+  const recorder = new WriteSetRecorder();
   const host = {
     sql,
     recorder,

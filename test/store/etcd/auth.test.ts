@@ -3,7 +3,7 @@
 import { afterEach, beforeEach, expect, test, vi } from "vitest";
 import { ClusterClient } from "../../../src/group/client/cluster-client.ts";
 import { StoreClient } from "../../../src/store/service/store.ts";
-import { usersKey } from "../../../src/store/service/system/users/record.ts";
+import { usersKey } from "../../../src/store/service/system/users/user-record.ts";
 import { systemGroup } from "../../../src/support/settings/env.ts";
 import { oneKey, rangeOperation } from "../../../src/store/model/operations.ts";
 import { differences } from "./auth-steps.ts";

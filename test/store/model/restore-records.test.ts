@@ -1,7 +1,7 @@
 /** Tests the records of restores when their slots run out. */
 
 import { expect, test } from "vitest";
-import { adding, digestOf, hasPrefix, type RecordMarks, recordsIn } from "../../../src/store/model/restore-records.ts";
+import { adding, digestOf, hasPrefix, type RestoreMarks, recordsIn } from "../../../src/store/model/restore-records.ts";
 import { Random } from "../../simulation/core/random.ts";
 
 const bytes = (text: string): Uint8Array => new TextEncoder().encode(text);
@@ -21,7 +21,7 @@ test("16 records cover any number of rollbacks, and the latest 15 stay exact", (
       },
     };
   });
-  const marks = all.reduce<RecordMarks>(
+  const marks = all.reduce<RestoreMarks>(
     (known, { record }) => ({ ...known, ...adding(known, "rollback", record) }),
     {},
   );

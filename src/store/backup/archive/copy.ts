@@ -1,7 +1,7 @@
 /**
  * Copies all keys of a group to its archive, a part at a time.
  *
- * Each backup begins with such a full copy at one revision, to which later runs add the changes (`record.ts`). Each
+ * Each backup begins with such a full copy at one revision, to which later runs add the changes (`change-archiver.ts`). Each
  * part is one compressed object in the bucket.
  */
 

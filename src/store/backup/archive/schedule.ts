@@ -32,7 +32,7 @@ import { type BackupPlan, planInForce } from "../../../group/backups/backup-plan
 import { dayMs } from "../../../group/backups/horizon.ts";
 import { isPlanned } from "../../service/planned-groups.ts";
 import { askLeader, type Present, readPresent, readStampMs } from "./present.ts";
-import { recordChanges } from "./record.ts";
+import { recordChanges } from "./change-archiver.ts";
 import { hasNewRenewals, renewalsIntactUntilMs } from "./renewals.ts";
 import { setupOf } from "../restore/succession.ts";
 

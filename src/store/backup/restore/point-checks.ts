@@ -17,7 +17,7 @@ import { isOfOtherDeployment, isOfRival, withoutLaterDeployments } from "../arch
 import { findMoment, hasRevision, isBeyond, type WantedMoment } from "./restore-point.ts";
 import { isOfLostGroup } from "../archive/lineage.ts";
 import { type Present, readPresent } from "../archive/present.ts";
-import { recordChanges } from "../archive/record.ts";
+import { recordChanges } from "../archive/change-archiver.ts";
 import { term } from "../../model/terms.ts";
 
 /**

@@ -17,10 +17,10 @@ import {
   adding,
   digestOf,
   emptyDigest,
-  type RecordMarks,
+  type RestoreMarks,
   recordsIn,
   removing,
-  type StoredRecord,
+  type StoredRestoreRecord,
 } from "../../model/restore-records.ts";
 import type { Restored } from "../archive/archive.ts";
 import { type RestorePlan, takesNewest } from "./plan.ts";
@@ -29,7 +29,7 @@ import { changeRecords, recording } from "./target-records.ts";
 import { deleteNotes, putNote } from "./unfinished.ts";
 
 /** A repetition shares the record of its first attempt. */
-function ownRecords(marks: RecordMarks, plan: RestorePlan) {
+function ownRecords(marks: RestoreMarks, plan: RestorePlan) {
   return recordsIn(marks, "unfinished").filter((record) => isAttemptOf(record, plan, plan.moment));
 }
 
@@ -51,9 +51,9 @@ export async function recordBegun(plan: RestorePlan, begun: Restored): Promise<v
 
 async function removeRecords(
   plan: RestorePlan,
-  isEnded: (record: StoredRecord<"unfinished">) => boolean,
+  isEnded: (record: StoredRestoreRecord<"unfinished">) => boolean,
 ): Promise<void> {
-  let ended: readonly StoredRecord<"unfinished">[] = [];
+  let ended: readonly StoredRestoreRecord<"unfinished">[] = [];
   await changeRecords(plan.store, (marks) => {
     const records = recordsIn(marks, "unfinished").filter(isEnded);
     if (records.length > 0) ended = records;
@@ -81,7 +81,7 @@ export async function recordFailed(plan: RestorePlan, { raisedTo = 0 }: Restored
 export async function recordFinished(plan: RestorePlan): Promise<void> {
   const prefix = digestOf(plan.choices.prefix);
   const replacesOthers = !(plan.isInPlace && takesNewest(plan));
-  const isEnded = (other: StoredRecord<"unfinished">): boolean =>
+  const isEnded = (other: StoredRestoreRecord<"unfinished">): boolean =>
     isFinishedBy(other, plan, plan.moment) || (replacesOthers && (prefix === emptyDigest || prefix === other.prefix));
   await removeRecords(plan, isEnded);
 }

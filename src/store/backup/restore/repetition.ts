@@ -8,7 +8,7 @@
  */
 
 import { ApiError } from "../../../group/base/errors.ts";
-import { digestOf, type StoredRecord } from "../../model/restore-records.ts";
+import { digestOf, type StoredRestoreRecord } from "../../model/restore-records.ts";
 import type { Archive } from "../archive/archive.ts";
 import { hasState, type Moment } from "../archive/backup.ts";
 import type { RestoreRequest } from "./request.ts";
@@ -16,7 +16,7 @@ import { term } from "../../model/terms.ts";
 import type { Advice } from "../../../group/base/advice.ts";
 
 /** The record that a restore keeps in its target group until it has finished. */
-type Unfinished = StoredRecord<"unfinished">;
+type Unfinished = StoredRestoreRecord<"unfinished">;
 
 /** The ways in which a restore can treat the keys of its target. */
 const modes = [

@@ -20,8 +20,13 @@ import { addToEntries, directoryPrefix, type GroupEntry } from "../../service/sy
 import { readLife, reconcile, stageOf } from "../../service/system/groups/reconciliation.ts";
 import type { StoreClient } from "../../service/store.ts";
 import { defaultGroup, type Target } from "../../../group/base/target.ts";
-import { decodeRecord, tokenPrefix, type TokenRecord, withoutGroup } from "../../service/system/tokens/token-store.ts";
-import { usersKey } from "../../service/system/users/record.ts";
+import {
+  decodeTokenRecord,
+  tokenPrefix,
+  type TokenRecord,
+  withoutGroup,
+} from "../../service/system/tokens/token-store.ts";
+import { usersKey } from "../../service/system/users/user-record.ts";
 import { isIdentifier, systemGroup } from "../../../support/settings/env.ts";
 import type { Compare } from "../../model/model.ts";
 import { keyHas, keysWithPrefix } from "../../model/operations.ts";
@@ -337,7 +342,7 @@ function isCredential({ key, value }: Entry): boolean {
 }
 
 function tokenIn({ key, value }: Entry): TokenRecord | undefined {
-  return value !== null && latin1FromBytes(key).startsWith(tokenPrefix) ? decodeRecord(value) : undefined;
+  return value !== null && latin1FromBytes(key).startsWith(tokenPrefix) ? decodeTokenRecord(value) : undefined;
 }
 
 /**
@@ -347,7 +352,7 @@ function tokenIn({ key, value }: Entry): TokenRecord | undefined {
 function groupsGrantedBy({ key, value }: Entry): readonly string[] {
   const text = latin1FromBytes(key);
   if (value === null) return [];
-  if (text.startsWith(tokenPrefix)) return decodeRecord(value)?.groups.filter(isIdentifier) ?? [];
+  if (text.startsWith(tokenPrefix)) return decodeTokenRecord(value)?.groups.filter(isIdentifier) ?? [];
   return text.startsWith(usersPrefix) ? [text.slice(usersPrefix.length)].filter(isIdentifier) : [];
 }
 

@@ -13,7 +13,13 @@
 
 import { ApiError } from "../../../group/base/errors.ts";
 import type { StoreClient } from "../../service/store.ts";
-import { adding, digestOf, type RecordMarks, recordsIn, type StoredRecord } from "../../model/restore-records.ts";
+import {
+  adding,
+  digestOf,
+  type RestoreMarks,
+  recordsIn,
+  type StoredRestoreRecord,
+} from "../../model/restore-records.ts";
 import { Deadline, pause } from "../../../support/time/time.ts";
 import { setMarks } from "../archive/marks.ts";
 
@@ -23,7 +29,10 @@ const unrecorded = "The leader has not recorded the restore. Try again when no c
  * Reads the marks and changes them, until `changesOf` returns no further change. The leader accepts a change only while
  * it still has the marks that were read. Throws if the leader refuses until the timeout, as during a change of members.
  */
-export async function changeRecords(store: StoreClient, changesOf: (marks: RecordMarks) => RecordMarks): Promise<void> {
+export async function changeRecords(
+  store: StoreClient,
+  changesOf: (marks: RestoreMarks) => RestoreMarks,
+): Promise<void> {
   const { cluster, target } = store;
   const deadline = new Deadline(target.timeoutMs);
   for (let attempt = 0; ; attempt += 1) {
@@ -37,7 +46,7 @@ export async function changeRecords(store: StoreClient, changesOf: (marks: Recor
 }
 
 /** The restores that have neither finished nor been abandoned, the latest last. */
-export async function readUnfinished({ cluster, target }: StoreClient): Promise<StoredRecord<"unfinished">[]> {
+export async function readUnfinished({ cluster, target }: StoreClient): Promise<StoredRestoreRecord<"unfinished">[]> {
   return recordsIn((await cluster.leaderStatus(target)).status.settings.marks, "unfinished");
 }
 
@@ -45,7 +54,10 @@ export async function readUnfinished({ cluster, target }: StoreClient): Promise<
  * Returns a warning if a restore into the group is unfinished. A record has only checksums of the restore's source and
  * prefixes, so the warning can't name the command to repeat.
  */
-export function unfinishedWarnings(group: string, records: readonly StoredRecord<"unfinished">[] | null): string[] {
+export function unfinishedWarnings(
+  group: string,
+  records: readonly StoredRestoreRecord<"unfinished">[] | null,
+): string[] {
   const cause = `A restore into ${group} has not finished, so its newest backup may lack keys.`;
   return (records ?? []).length > 0 ? [`${cause} If it no longer runs, repeat its command.`] : [];
 }
@@ -70,7 +82,7 @@ export interface Replacement {
  * Returns the changes to the marks that record a restore. From that record, the nodes recognize writes that the restore
  * has undone, and revisions that belong to the source group.
  */
-export function recording(marks: RecordMarks, replacement: Replacement): RecordMarks {
+export function recording(marks: RestoreMarks, replacement: Replacement): RestoreMarks {
   const { origin, revision: from, targetRevision: last, prefix, ifAbsent } = replacement;
   // The first write of a group has revision 2.
   const [first, spared] = [{ past: from + 1, renamed: 2, foreign: 1 }[origin], ifAbsent ? last : 0];

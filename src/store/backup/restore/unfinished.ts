@@ -9,7 +9,7 @@
 import { concatenate } from "../../../support/bytes/records.ts";
 import { keysWithPrefix, rangeOperation, single } from "../../model/operations.ts";
 import { maxPageItems } from "../../model/limits.ts";
-import type { StoredRecord } from "../../model/restore-records.ts";
+import type { StoredRestoreRecord } from "../../model/restore-records.ts";
 import { hasGroup } from "../../service/access/access.ts";
 import type { StoreClient } from "../../service/store.ts";
 import { Archive, type Restored } from "../archive/archive.ts";
@@ -17,7 +17,7 @@ import type { RestorePlan } from "./plan.ts";
 import { unlessLost } from "./point-checks.ts";
 import { readUnfinished } from "./target-records.ts";
 
-type Named = Pick<StoredRecord<"unfinished">, "command">;
+type Named = Pick<StoredRestoreRecord<"unfinished">, "command">;
 
 interface Note extends Restored {
   readonly from: string;

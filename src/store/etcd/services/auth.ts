@@ -9,7 +9,7 @@ import { ApiError } from "../../../group/base/errors.ts";
 import { StoreClient } from "../../service/store.ts";
 import { matchesSecret, readToken } from "../../service/access/secret.ts";
 import { drawSalt } from "../../service/system/users/password.ts";
-import { accessOfUser, noUsers, rightsOfRoles, rootRole } from "../../service/system/users/record.ts";
+import { accessOfUser, noUsers, rightsOfRoles, rootRole } from "../../service/system/users/user-record.ts";
 import { guarded } from "../../service/access/permit.ts";
 import { type Call, type HeaderResponse, onlyHeader } from "../call.ts";
 import type { authenticateRequest, authenticateResponse, authStatusResponse } from "../messages.ts";

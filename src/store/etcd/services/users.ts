@@ -19,7 +19,7 @@ import {
   scopeOfUser,
   type User,
   type UserRole,
-} from "../../service/system/users/record.ts";
+} from "../../service/system/users/user-record.ts";
 import { StoreClient } from "../../service/store.ts";
 import { editUsers } from "../../service/system/users/user-store.ts";
 import { maxAuthorLength, maxKeyBytes } from "../../model/limits.ts";

@@ -8,7 +8,7 @@
  */
 
 import { bytesFromLatin1, type KeyRange } from "../../model/key-text.ts";
-import { arrivalsIn, emptyDigest, hasPrefix, type RecordMarks, recordsIn } from "../../model/restore-records.ts";
+import { arrivalsIn, emptyDigest, hasPrefix, type RestoreMarks, recordsIn } from "../../model/restore-records.ts";
 import type { StoreParts } from "../store-parts.ts";
 import { PastView } from "./past-view.ts";
 
@@ -35,7 +35,7 @@ const maxSlices = 4;
  */
 export function isForeign(
   parts: StoreParts,
-  readMarks: (() => RecordMarks | undefined) | undefined,
+  readMarks: (() => RestoreMarks | undefined) | undefined,
   revision: number,
   range: KeyRange,
   isWatch = false,
@@ -62,7 +62,7 @@ export function isForeign(
  */
 export function firstOwnRevision(
   parts: StoreParts,
-  readMarks: (() => RecordMarks | undefined) | undefined,
+  readMarks: (() => RestoreMarks | undefined) | undefined,
   startRevision: number,
   range: KeyRange,
 ): number | undefined {

@@ -3,7 +3,7 @@
 import type { KeyRange } from "../../model/key-text.ts";
 import { maxAnswerBytes } from "../../model/limits.ts";
 import type { StoreRefusal } from "../../model/model.ts";
-import type { RecordMarks } from "../../model/restore-records.ts";
+import type { RestoreMarks } from "../../model/restore-records.ts";
 import { isForeign } from "../mvcc/foreign-revision.ts";
 import { refuseRevision } from "../mvcc/compaction.ts";
 import type { ItemSource } from "../mvcc/items.ts";
@@ -21,7 +21,7 @@ export class Reading {
   private readonly pace: Pace;
   readonly withUpdates: boolean;
   private readonly inClusterTime: boolean;
-  private readonly marks: (() => RecordMarks | undefined) | undefined;
+  private readonly marks: (() => RestoreMarks | undefined) | undefined;
   /** The oldest revision that the query reads. */
   private oldest: number;
 
@@ -31,7 +31,7 @@ export class Reading {
     pace: Pace,
     withUpdates = false,
     inClusterTime = false,
-    marks?: () => RecordMarks | undefined,
+    marks?: () => RestoreMarks | undefined,
   ) {
     this.marks = marks;
     this.parts = parts;

@@ -6,7 +6,7 @@
  */
 
 import { isWithin, type KeyText } from "../../model/key-text.ts";
-import type { RecordMarks } from "../../model/restore-records.ts";
+import type { RestoreMarks } from "../../model/restore-records.ts";
 import { firstOwnRevision } from "../mvcc/foreign-revision.ts";
 import type { Sink, Subscription } from "../../../node/contract/streams.ts";
 import type { StoreParts } from "../store-parts.ts";
@@ -43,7 +43,7 @@ export class WatchHub {
   appliedIndex = 0;
   private readonly parts: StoreParts;
   private readonly limits: WatchLimits;
-  private readonly marks: (() => RecordMarks | undefined) | undefined;
+  private readonly marks: (() => RestoreMarks | undefined) | undefined;
   private readonly groups = new WatcherGroups();
   /** The watches that are behind, in the order in which they get their next part of the history. */
   private readonly behind = new Set<Watcher>();
@@ -62,7 +62,7 @@ export class WatchHub {
   private totalPendingBytes = 0;
   private lastTickMs = Number.NEGATIVE_INFINITY;
 
-  constructor(parts: StoreParts, limits: WatchLimits, marks?: () => RecordMarks | undefined) {
+  constructor(parts: StoreParts, limits: WatchLimits, marks?: () => RestoreMarks | undefined) {
     this.marks = marks;
     this.parts = parts;
     this.limits = limits;

@@ -16,7 +16,7 @@ import { type Context, contextOf, endBy, parseLifetime, reportChange, show, unti
 import { CliError, exitCode, exitCodeOf, PartlyDone, messageOf } from "../exit.ts";
 import { refuseBinary } from "../files/decode-text.ts";
 import { type Format, formatOf, formats, readRecords } from "../files/read-file.ts";
-import { type FileChoices, type FileRecord, OpenQuestion, reportLoss } from "../files/record.ts";
+import { type FileChoices, type FileRecord, OpenQuestion, reportLoss } from "../files/file-record.ts";
 import { ask, canAsk, readPath } from "../input.ts";
 import type { Store } from "../store.ts";
 import { formatBytes, formatDuration, plural } from "../../../support/format.ts";

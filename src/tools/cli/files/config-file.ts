@@ -13,7 +13,7 @@ import { isAlias, isScalar, isSeq, LineCounter, parseAllDocuments, type ParsedNo
 import { maxStoredValueBytes } from "../bytes.ts";
 import { readEntries, readPairs } from "./json-file.ts";
 import type { JsonPart } from "./json-parts.ts";
-import { type FileChoices, type FileRecord, wrongFile } from "./record.ts";
+import { type FileChoices, type FileRecord, wrongFile } from "./file-record.ts";
 
 interface Value {
   readonly line: number;

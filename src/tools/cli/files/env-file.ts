@@ -1,7 +1,7 @@
 /** Reads `.env` files, which have one name and value per line. */
 
 import { toBytes } from "../bytes.ts";
-import { type FileChoices, type FileRecord, OpenQuestion, wrongFile } from "./record.ts";
+import { type FileChoices, type FileRecord, OpenQuestion, wrongFile } from "./file-record.ts";
 
 const blank = /(?:[^\S\n]*(?:#[^\n]*)?\n)*/y;
 /**

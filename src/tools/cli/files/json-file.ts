@@ -22,7 +22,7 @@ import {
   parseTtl,
   reportLoss,
   wrongFile,
-} from "./record.ts";
+} from "./file-record.ts";
 
 /** The fields of an item in the HTTP API's JSON. */
 const itemFields = new Set([

@@ -2,7 +2,7 @@
 
 import { createScanner } from "jsonc-parser";
 import { CliError, exitCode, messageOf } from "../exit.ts";
-import { wrongFile } from "./record.ts";
+import { wrongFile } from "./file-record.ts";
 
 export interface JsonPart {
   /** Empty for an element of an array. */

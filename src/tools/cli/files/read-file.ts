@@ -7,7 +7,7 @@ import { readProperties, readToml, readYaml } from "./config-file.ts";
 import { decodeText } from "./decode-text.ts";
 import { readEnv } from "./env-file.ts";
 import { readJson, readJsonLines, readJsonObject } from "./json-file.ts";
-import type { FileChoices, FileRecord } from "./record.ts";
+import type { FileChoices, FileRecord } from "./file-record.ts";
 import { readTable } from "./table.ts";
 
 export const formats = ["csv", "tsv", "json", "ndjson", "object", "env", "yaml", "toml", "properties"] as const;

@@ -2,7 +2,7 @@
 
 import { CsvError, parse } from "csv-parse/sync";
 import type { CliError } from "../exit.ts";
-import { wrongFile } from "./record.ts";
+import { wrongFile } from "./file-record.ts";
 
 export interface Row {
   readonly cells: readonly string[];

@@ -19,7 +19,7 @@ import {
   parseMetadata,
   parseTtl,
   wrongFile,
-} from "./record.ts";
+} from "./file-record.ts";
 import { readCell } from "./safe-cell.ts";
 import { parseTable, parseUnquoted, type Row, type Table } from "./table-rows.ts";
 

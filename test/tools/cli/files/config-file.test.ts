@@ -3,7 +3,7 @@
 import { expect, test } from "vitest";
 import { textOf } from "../../../../src/tools/cli/bytes.ts";
 import { formatOf, readRecords } from "../../../../src/tools/cli/files/read-file.ts";
-import type { FileChoices } from "../../../../src/tools/cli/files/record.ts";
+import type { FileChoices } from "../../../../src/tools/cli/files/file-record.ts";
 import { Buffer } from "../grpc/node-buffer.ts";
 
 function read(ending: string, file: string | Uint8Array, choices: FileChoices = {}): unknown {

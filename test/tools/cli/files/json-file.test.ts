@@ -4,7 +4,7 @@ import { fromBytes, textOf, toBytes } from "../../../../src/tools/cli/bytes.ts";
 import { describe, expect, test } from "vitest";
 import { CliError } from "../../../../src/tools/cli/exit.ts";
 import { type Format, readRecords } from "../../../../src/tools/cli/files/read-file.ts";
-import type { FileChoices } from "../../../../src/tools/cli/files/record.ts";
+import type { FileChoices } from "../../../../src/tools/cli/files/file-record.ts";
 
 function read(text: string, format: Format, choices: FileChoices = {}): [string, string][] {
   const records = readRecords(toBytes(text), format, choices);

@@ -4,7 +4,7 @@ import { textOf, toBytes } from "../../../../src/tools/cli/bytes.ts";
 import { describe, expect, test } from "vitest";
 import { refuseBinary } from "../../../../src/tools/cli/files/decode-text.ts";
 import { readRecords } from "../../../../src/tools/cli/files/read-file.ts";
-import type { FileChoices } from "../../../../src/tools/cli/files/record.ts";
+import type { FileChoices } from "../../../../src/tools/cli/files/file-record.ts";
 import { csvLine, safeCell } from "../../../../src/tools/cli/files/safe-cell.ts";
 import { exportHeader } from "../../../../src/tools/cli/files/table.ts";
 import { CliError } from "../../../../src/tools/cli/exit.ts";

@@ -21,7 +21,7 @@ import { readTimeMs } from "../../past-lifetimes.ts";
 import { StoreClient } from "../../store.ts";
 import { countdown, type Target, within } from "../../../../group/base/target.ts";
 import { systemTarget } from "../../store-target.ts";
-import { usersKey } from "../users/record.ts";
+import { usersKey } from "../users/user-record.ts";
 import { finishDeletion } from "./deletion.ts";
 import { type DeletedGroup, GroupDirectory, type GroupEntry } from "./directory.ts";
 import { readLife } from "./reconciliation.ts";

@@ -28,7 +28,7 @@ import {
   deleteRegionalRecords,
   findNodes,
   type FoundNodes,
-  readRecord,
+  readMemberRecord,
 } from "../../../../group/administration/recorded-nodes.ts";
 import { term } from "../../../model/terms.ts";
 
@@ -190,7 +190,7 @@ export async function finishDeletion(
   // The record of members can name nodes that the first attempt has not seen. So each attempt reads it, and it is
   // deleted last. If a new group of the same name exists, its nodes keep their data, and the record stays because that
   // group uses it.
-  const [unreached, recorded] = await Promise.all([missed(known), readRecord(cluster, target)]);
+  const [unreached, recorded] = await Promise.all([missed(known), readMemberRecord(cluster, target)]);
   const remaining = [...unreached, ...(await missed(recorded ?? []))];
   const keepsRecord = remaining.length > 0 || entry.present !== null;
   if (recorded === null && remaining.length === 0) remaining.push(memberRecord.node);

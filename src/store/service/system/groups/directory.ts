@@ -24,7 +24,7 @@ import { exactlyOnce, type ReadOptions, StoreClient } from "../../store.ts";
 import { defaultGroup, type Target } from "../../../../group/base/target.ts";
 import { systemTargetFor } from "../../store-target.ts";
 import { TokenStore } from "../tokens/token-store.ts";
-import { usersKey } from "../users/record.ts";
+import { usersKey } from "../users/user-record.ts";
 import { directoryKey } from "../../known-groups.ts";
 
 /** The records of a group in the directory. A missing one is null. */

@@ -67,7 +67,7 @@ export interface TokenRecord {
 }
 
 /** Undefined for a record that this version cannot read. */
-export function decodeRecord(bytes: Uint8Array): TokenRecord | undefined {
+export function decodeTokenRecord(bytes: Uint8Array): TokenRecord | undefined {
   const record = parseJson(bytes);
   const isKnown = isObject(record) && roles.includes(record["role"] as Role) && Array.isArray(record["secrets"]);
   return isKnown ? (record as unknown as TokenRecord) : undefined;
@@ -122,7 +122,7 @@ export class TokenStore {
     const { items, position } = await this.store.query("many", query);
     const item = items[0] ?? null;
     if (item === null) return undefined;
-    const record = decodeRecord(item.value ?? nothing);
+    const record = decodeTokenRecord(item.value ?? nothing);
     if (record === undefined) throw notUnderstood({ position });
     return { id, record, revision: item.modRevision };
   }
@@ -142,13 +142,13 @@ export class TokenStore {
     const query = { kind: "history", key: keyOf(id), before: 0, limit: maxRecentRecords, withValues: true } as const;
     const { items } = await this.store.query("history", { ...query, withUpdates: true });
     const first = items.findIndex(({ update, version }) => version === 1 || (update?.timeMs ?? timeMs) < timeMs);
-    return first < 0 ? null : items.slice(0, first + 1).map(({ value }) => decodeRecord(value ?? nothing));
+    return first < 0 ? null : items.slice(0, first + 1).map(({ value }) => decodeTokenRecord(value ?? nothing));
   }
 
   async list(after: Uint8Array | null, limit: number): Promise<TokenPage> {
     const { items, next, position } = await this.store.query("list", listQuery({ prefix: keyOf(""), after, limit }));
     const tokens = items.flatMap(({ key, value, createRevision, modRevision }) => {
-      const record = decodeRecord(value ?? nothing);
+      const record = decodeTokenRecord(value ?? nothing);
       const id = decoder.decode(key).slice(tokenPrefix.length);
       return record === undefined ? [] : [{ id, record, createRevision, modRevision }];
     });

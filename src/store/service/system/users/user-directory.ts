@@ -8,7 +8,7 @@ import { StoreClient } from "../../store.ts";
 import type { Target } from "../../../../group/base/target.ts";
 import { digestOf, matchesSecret } from "../../access/secret.ts";
 import { checkPassword, tagOf, type UserToken, writeUserToken } from "./password.ts";
-import { accessOfUser, type GroupUsers, type KeyRights, rightsOfRoles, scopeOfUser, type User } from "./record.ts";
+import { accessOfUser, type GroupUsers, type KeyRights, rightsOfRoles, scopeOfUser, type User } from "./user-record.ts";
 import { findUsers } from "./user-store.ts";
 
 /**

@@ -7,7 +7,7 @@ import { ApiError, groupDeleted, notUnderstood } from "../../../../group/base/er
 import { directoryKey, epochInEntry } from "../../known-groups.ts";
 import type { StoreClient } from "../../store.ts";
 import { conditional, keyHas, listQuery, putOperation } from "../../../model/operations.ts";
-import { decodeUsers, type GroupUsers, maxUsersBytes, noUsers, usersKey } from "./record.ts";
+import { decodeUsers, type GroupUsers, maxUsersBytes, noUsers, usersKey } from "./user-record.ts";
 
 const pageGroups = 100;
 

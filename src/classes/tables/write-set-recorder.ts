@@ -54,7 +54,7 @@ export function tooManyRows(): RangeError {
   );
 }
 
-export class Recorder {
+export class WriteSetRecorder {
   private changes: Change[] | null = null;
   /**
    * For each SQL text, the position of the first change with it. The log has each text once, so only that change pays
@@ -138,7 +138,7 @@ export class Recorder {
 
 /** The size of a record with only these changes. */
 export function recordBytesOf(changes: readonly Change[]): number {
-  const recorder = new Recorder();
+  const recorder = new WriteSetRecorder();
   for (const change of changes) recorder.add(change);
   return recorder.bytes;
 }

@@ -56,7 +56,7 @@ export async function recordChanges(
       progressMs,
     });
     try {
-      await new Recorder(reader, target.group, archive, backup, present).record(watch);
+      await new ChangeArchiver(reader, target.group, archive, backup, present).record(watch);
     } finally {
       await watch.close();
     }
@@ -67,7 +67,7 @@ export async function recordChanges(
   }
 }
 
-class Recorder {
+class ChangeArchiver {
   private readonly reader: RevisionReader;
   private readonly group: string;
   private readonly archive: Archive;
