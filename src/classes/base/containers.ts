@@ -6,7 +6,7 @@
  * early. So both rely on `contentsOf`.
  */
 
-import { standIns } from "./stand-ins.ts";
+import { bindingProxies } from "./binding-proxies.ts";
 
 export type Field = [name: string, item: unknown];
 
@@ -26,7 +26,7 @@ const callFlags = new Set(["remote", "retryable", "overloaded", "durableObjectId
 
 /** Subclasses count as their kind. Functions, bindings and the instances of other classes have no contents. */
 export function contentsOf(value: object): Contents | undefined {
-  if (typeof value === "function" || standIns.has(value)) return undefined;
+  if (typeof value === "function" || bindingProxies.has(value)) return undefined;
   if (Array.isArray(value)) return { kind: "array", items: value, fields: () => namedItems(value) };
   if (value instanceof Map) return { kind: "map", items: [...value].flat(), fields: () => [] };
   if (value instanceof Set) return { kind: "set", items: [...value], fields: () => [] };

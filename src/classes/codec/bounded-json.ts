@@ -6,7 +6,7 @@
  */
 
 import { jsonLossOf } from "../../support/json/json-loss.ts";
-import { notData, standIns } from "../base/stand-ins.ts";
+import { notData, bindingProxies } from "../base/binding-proxies.ts";
 
 /** The most characters of a state or a result that a client receives. */
 export const maxJsonLength = 8_000_000;
@@ -29,7 +29,7 @@ export function jsonUpTo(
   // Never more than the text has. The value itself is visited as a member with an empty name.
   let counted = -'"":'.length;
   function count(this: unknown, name: string, given: unknown): unknown {
-    if (standIns.has(given as object)) throw notData(`${what} contains`);
+    if (bindingProxies.has(given as object)) throw notData(`${what} contains`);
     const item = convert(given, name);
     // Each element of a typed array becomes a member, and all their names are built first.
     if (ArrayBuffer.isView(item) && "length" in item) check(counted + '"0":0,'.length * Number(item.length));

@@ -8,7 +8,7 @@
 import { ByteReader, ByteWriter, MalformedError } from "../../support/bytes/records.ts";
 import { contentLength } from "../../support/memory/size.ts";
 import { type Contents, contentsOf, type Field, isEnumerable, partsOf } from "../base/containers.ts";
-import { notData, standIns } from "../base/stand-ins.ts";
+import { notData, bindingProxies } from "../base/binding-proxies.ts";
 
 // Tags never change: they are stored in logs.
 const tag = {
@@ -66,7 +66,7 @@ export function isAttachment(value: unknown): value is Attachment {
 
 /** @param found an instance of a class, or the words for another value */
 export function notCopied(what: string, found: string | object): TypeError {
-  if (standIns.has(found as object)) return notData(what);
+  if (bindingProxies.has(found as object)) return notData(what);
   const words = typeof found === "string" ? found : `an object of the class ${found.constructor.name}`;
   const advice = isAttachment(found)
     ? "Use its text or bytes. durable-raft copies it only in calls of a wrapped class."
@@ -158,7 +158,7 @@ export function encodeForPut(value: unknown): Uint8Array {
     if (error instanceof TooLargeToStore || hasLargeClone(value)) {
       throw new TooLargeToStore("The value contains");
     }
-    for (const part of partsOf(value)) if (standIns.has(part as object)) throw notData("The value contains");
+    for (const part of partsOf(value)) if (bindingProxies.has(part as object)) throw notData("The value contains");
     return encodeStored(structuredClone(value), "The value contains");
   }
 }
@@ -233,7 +233,8 @@ class ValueEncoder {
         else this.object(value, depth);
         return;
       case "function":
-        if (this.attachments?.takes?.(value) !== true) throw this.refusal(standIns.has(value) ? value : "a function");
+        if (this.attachments?.takes?.(value) !== true)
+          throw this.refusal(bindingProxies.has(value) ? value : "a function");
         this.object(value, depth);
         return;
       case "symbol":

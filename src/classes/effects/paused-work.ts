@@ -2,7 +2,7 @@
  * Pauses the alarm, the schedules and the effects on a node that `RAFT_MAINTENANCE` has closed.
  *
  * During maintenance no code of the class may run, and nothing may be sent. Such work runs through the object's parts,
- * so a closed node gets a stand-in that leaves the due work in its tables.
+ * so a closed node gets a placeholder that leaves the due work in its tables.
  */
 
 import { reopeningPauseMs } from "../../group/base/maintenance.ts";

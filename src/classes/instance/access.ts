@@ -184,7 +184,7 @@ export class Access {
   /** See `ReplicatedClass.enter`. */
   enter(scope: Scope): () => void {
     const [env, { object }] = [this.envOf(scope), scope.instance];
-    // A constructor gets stand-ins too, because it can keep bindings where no call finds them.
+    // A constructor gets proxies too, because it can keep bindings where no call finds them.
     const restore = scope.deferred === null ? replaceBindings(env, {}) : deferCalls(scope.deferred, env, object);
     this.scope = scope;
     return () => {

@@ -1,13 +1,13 @@
 /**
- * Recognizes bindings and their stand-ins, and copies the values that are passed to them.
+ * Recognizes bindings and their proxies, and copies the values that are passed to them.
  *
- * A replicated method must not call a binding before its writes have committed. So it gets a stand-in for each, whose
+ * A replicated method must not call a binding before its writes have committed. So it gets a proxy for each, whose
  * calls are made later (`deferred-calls.ts`). The arguments are copied, because the method can change them before the
  * call leaves.
  */
 
 import { contentsOf, replaceParts, shallowCopy } from "../base/containers.ts";
-import { standIns } from "../base/stand-ins.ts";
+import { bindingProxies } from "../base/binding-proxies.ts";
 
 /**
  * Deeper levels of an argument are not copied. Its receiver refuses it anyway, with an error that says more than an
@@ -15,9 +15,9 @@ import { standIns } from "../base/stand-ins.ts";
  */
 const maxCopiedDepth = 256;
 
-/** Returns the binding itself for a stand-in. */
+/** Returns the binding itself for a proxy. */
 export function real<Value>(value: Value): Value {
-  return (standIns.get(value as object)?.() ?? value) as Value;
+  return (bindingProxies.get(value as object)?.() ?? value) as Value;
 }
 
 /** Copies the arguments of a call that is made later, because the caller can change them meanwhile. */
@@ -29,7 +29,7 @@ export function asOfNow(args: readonly unknown[]): readonly unknown[] {
 
 /** Functions, stubs, streams and instances of other classes stay the same. */
 function copyOf(value: object): object {
-  if (typeof value === "function" || standIns.has(value)) return value;
+  if (typeof value === "function" || bindingProxies.has(value)) return value;
   if (value instanceof Date || value instanceof ArrayBuffer || ArrayBuffer.isView(value)) {
     return value instanceof Uint8Array ? new Uint8Array(value) : structuredClone(value);
   }

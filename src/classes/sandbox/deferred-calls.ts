@@ -3,7 +3,7 @@
  *
  * Suppose that a method inserts an order and calls `env.QUEUE.send(order)`. The method runs before its entry is
  * committed, so the message could announce an order that is then lost. So while a method runs, `Access` replaces each
- * binding with a stand-in, which adds the call to a list. The leader makes those calls after the commit, or drops them
+ * binding with a proxy, which adds the call to a list. The leader makes those calls after the commit, or drops them
  * if the method fails. An undone `transactionSync` alone drops no call.
  *
  * An instance of a class from `replicate()` can wait for the result of such a call. It has gates in place of the list,
@@ -11,7 +11,7 @@
  */
 
 import type { CallQueue, DeferredCall, LimitCalls } from "../base/gates.ts";
-import { standIns } from "../base/stand-ins.ts";
+import { bindingProxies } from "../base/binding-proxies.ts";
 import { WaitsForOutside } from "../base/steps.ts";
 import { asOfNow, isBinding, isNamespace, isStub, kindOf, real } from "./binding-values.ts";
 import { callBinding, remoteMember } from "./gated-calls.ts";
@@ -40,17 +40,17 @@ const heldCalls = new WeakSet<object>();
 
 /** Methods of bindings that compute their results without reaching anything, and so run at once. */
 const pure = new Set<string | symbol>(["idFromName", "idFromString", "newUniqueId", "getBookmark"]);
-/** Methods of a namespace of Durable Objects that also run at once. They return stubs, which get stand-ins too. */
+/** Methods of a namespace of Durable Objects that also run at once. They return stubs, which get proxies too. */
 const addressing = new Set<string | symbol>(["get", "getByName", "jurisdiction"]);
 /**
- * Methods of D1 and R2 whose results get stand-ins too. They run at once, so that a class can keep a prepared
+ * Methods of D1 and R2 whose results get proxies too. They run at once, so that a class can keep a prepared
  * statement, even from a call that has failed.
  */
 const preparing = new Set<string | symbol>(["prepare", "bind", "withSession", "resumeMultipartUpload"]);
 const preparers = /^(?:D1Database|D1DatabaseSession|D1PreparedStatement|R2Bucket)$/;
 /** The list that receives the calls of the method that is running in this isolate. Null if none is running. */
 let current: DeferredCall[] | null = null;
-/** Whether a stand-in is calling its binding. */
+/** Whether a proxy is calling its binding. */
 let isPassing = false;
 /**
  * The prototypes of the Worker's bindings. They tell a binding, or a proxy around one, from an object that a class has
@@ -58,15 +58,15 @@ let isPassing = false;
  */
 const bindingKinds = new Set<unknown>();
 /**
- * The stand-in of each binding or stub. It must stay the same, because libraries use bindings as keys, also across an
+ * The proxy of each binding or stub. It must stay the same, because libraries use bindings as keys, also across an
  * `await`.
  */
-const knownStandIns = new WeakMap<object, unknown>();
+const knownProxies = new WeakMap<object, unknown>();
 /** The stubs that `holdBackRpc` has changed. */
 const fronted = new WeakSet<object>();
 
 /**
- * Replaces the bindings among the properties of two objects with stand-ins, whose calls go to the list. Returns the function that
+ * Replaces the bindings among the properties of two objects with proxies, whose calls go to the list. Returns the function that
  * puts them back.
  */
 export function deferCalls(list: DeferredCall[], env: object, holder: object): () => void {
@@ -79,14 +79,14 @@ export function deferCalls(list: DeferredCall[], env: object, holder: object): (
 }
 
 /**
- * Replaces the bindings with stand-ins as `deferCalls` does, but sets no list. While no method runs, a stand-in passes
+ * Replaces the bindings with proxies as `deferCalls` does, but sets no list. While no method runs, a proxy passes
  * its calls on at once.
  */
 export function replaceBindings(env: object, holder: object): () => void {
   endLostRun();
   const undo = bindingsIn(env, holder).map(({ owner, name }) => {
     const value = bindingIn(owner, name);
-    const replacement = standInFor(value);
+    const replacement = proxyFor(value);
     Reflect.set(owner, name, replacement);
     return () => bindingIn(owner, name) === replacement && Reflect.set(owner, name, value);
   });
@@ -102,12 +102,12 @@ export function shutOutLateCode(env: object, holder: object): void {
 }
 
 /**
- * Lets late code find stand-ins in place of the bindings. Other code still finds the real bindings, so this can stay in
+ * Lets late code find proxies in place of the bindings. Other code still finds the real bindings, so this can stay in
  * effect while other objects run.
  */
 export function watchLateCode(env: object, holder: object): void {
   for (const { owner, name } of bindingsIn(env, holder)) {
-    hideFromLateCode(owner, name, (value) => (isBinding(value) ? standInFor(value) : value));
+    hideFromLateCode(owner, name, (value) => (isBinding(value) ? proxyFor(value) : value));
   }
 }
 
@@ -197,11 +197,11 @@ export function knowWorkerEnv(env: object): void {
 }
 
 /**
- * A module can have stored the real binding before any call, and would then bypass its stand-in. So we also replace the
- * binding's own methods. During a call, they go to the stand-in.
+ * A module can have stored the real binding before any call, and would then bypass its proxy. So we also replace the
+ * binding's own methods. During a call, they go to the proxy.
  */
 function holdBackMethods(binding: object): void {
-  const gated = standInFor(binding) as Record<string, (...args: unknown[]) => unknown>;
+  const gated = proxyFor(binding) as Record<string, (...args: unknown[]) => unknown>;
   for (const [name, member] of Object.entries(Object.getOwnPropertyDescriptors(Object.getPrototypeOf(binding) ?? {}))) {
     const method: unknown = member.value;
     if (name === "constructor" || typeof method !== "function") continue;
@@ -220,7 +220,7 @@ export function holdBackRpc(binding: object): void {
   fronted.add(binding);
   const prototype = Object.getPrototypeOf(binding) as object;
   const get = (_: object, name: string | symbol): unknown => {
-    if (!(name in prototype) && isHolding()) return Reflect.get(standInFor(binding) as object, name);
+    if (!(name in prototype) && isHolding()) return Reflect.get(proxyFor(binding) as object, name);
     Reflect.setPrototypeOf(binding, prototype);
     try {
       return Reflect.get(binding, name);
@@ -232,12 +232,12 @@ export function holdBackRpc(binding: object): void {
   Reflect.setPrototypeOf(binding, front);
 }
 
-/** Gives methods stand-ins for `ctx.exports`, which the `exports` of `cloudflare:workers` reads too. */
+/** Gives methods proxies for `ctx.exports`, which the `exports` of `cloudflare:workers` reads too. */
 export function holdBackExports(exports: object | undefined): void {
   for (const [name, member] of Object.entries(Object.getOwnPropertyDescriptors(exports ?? {}))) {
     const value: unknown = member.value;
     if (Object(value) !== value) continue;
-    const get = (): unknown => (isHolding() || presentRun()?.timers !== undefined ? standInFor(value) : value);
+    const get = (): unknown => (isHolding() || presentRun()?.timers !== undefined ? proxyFor(value) : value);
     Reflect.defineProperty(exports as object, name, { get, configurable: true });
   }
 }
@@ -310,18 +310,18 @@ export function heldResult<Result>(promise: Promise<Result>): Promise<Result> {
   return Object.defineProperties(promise, { then: { value: then }, constructor: { value: undefined } });
 }
 
-function standInFor(value: unknown): unknown {
-  if (Object(value) !== value || standIns.has(value as object)) return value;
-  return knownStandIns.getOrInsertComputed(value as object, () => standIn(() => value, value));
+function proxyFor(value: unknown): unknown {
+  if (Object(value) !== value || bindingProxies.has(value as object)) return value;
+  return knownProxies.getOrInsertComputed(value as object, () => createProxy(() => value, value));
 }
 
 /** @param known the value, if it exists already */
-function standIn(valueOf: () => unknown, known?: unknown): unknown {
+function createProxy(valueOf: () => unknown, known?: unknown): unknown {
   const proxy = new Proxy(typeof known === "function" ? () => undefined : {}, {
     // An export takes options, and returns a stub.
     apply: (_, __, args) => {
       const made: unknown = Reflect.apply(known as () => unknown, undefined, args);
-      return standInFor(made);
+      return proxyFor(made);
     },
     // Routers find the namespaces of an environment in this way.
     has: (target, name) => name in (presentGates() === undefined ? target : Object(known ?? target)),
@@ -346,7 +346,7 @@ function standIn(valueOf: () => unknown, known?: unknown): unknown {
           (preparing.has(name) && isBinding(known) && preparers.test(kindOf(known as object)))
         ) {
           const made = call(args);
-          return standInFor(made);
+          return proxyFor(made);
         }
         // `connect` returns its socket at once, and what is written to that is gated.
         const isAtOnce = (known !== undefined && pure.has(name)) || (gates !== undefined && name === "connect");
@@ -354,13 +354,13 @@ function standIn(valueOf: () => unknown, known?: unknown): unknown {
         if (list === null || isAtOnce) {
           const made = call(args);
           // A class can keep a stub, and call it in a method.
-          return isStub(made) ? standInFor(made) : made;
+          return isStub(made) ? proxyFor(made) : made;
         }
         refuseWaiting(name, args);
         let result: unknown;
         const gated = asOfNow(args);
         list.push({ make: () => void (result = call(gated)), refuse: (error) => rejectFor(name, args, error) });
-        const held = standIn(() => result);
+        const held = createProxy(() => result);
         heldCalls.add(held as object);
         return held;
       };
@@ -368,11 +368,11 @@ function standIn(valueOf: () => unknown, known?: unknown): unknown {
       return Object.assign(method, { toString: refuseValue, toJSON: refuseValue });
     },
   });
-  standIns.set(proxy, valueOf);
+  bindingProxies.set(proxy, valueOf);
   return proxy;
 }
 
-/** Runs the callbacks that were passed to a stand-in for a promise, as if that had been rejected. */
+/** Runs the callbacks that were passed to a proxy for a promise, as if that had been rejected. */
 function rejectFor(method: string | symbol, callbacks: readonly unknown[], error: Error): void {
   if (method !== "then" && method !== "catch" && method !== "finally") return;
   const rejected = Promise.reject(error);

@@ -12,7 +12,7 @@
 
 import { isTarget, memberAt, missingMethod, openFunction } from "../base/references.ts";
 import { isOfPlatform, isReference } from "../base/runtime.ts";
-import { standIns } from "../base/stand-ins.ts";
+import { bindingProxies } from "../base/binding-proxies.ts";
 import { asOfNow, isBinding, isStub, kindOf, real, replaceWithin } from "./binding-values.ts";
 import { gatedEntry, gatedSink, gatedUpload, withGatedBody } from "./channels.ts";
 import { arrive, droppedError, type Gates, presentGates, presentInstance, whenReleased } from "./gates.ts";
@@ -88,7 +88,7 @@ export async function gatedFetch(
 export function gatedValue(gates: Gates, value: unknown, calledBack = (): void => undefined, isLent = false): unknown {
   return replaceWithin(asOfNow([value])[0], (part) => {
     // These lead to other Workers, and not to the instance.
-    if (standIns.has(part) || isOfPlatform(part, "ServiceStub")) return part;
+    if (bindingProxies.has(part) || isOfPlatform(part, "ServiceStub")) return part;
     unlessUserStub(part);
     if (part instanceof ReadableStream) return gatedUpload(gates, part, isLent);
     if (part instanceof WritableStream && !part.locked) return gatedSink(part, gatedEntry(gates, calledBack));
@@ -108,7 +108,8 @@ function gatedReference(gates: Gates, value: object, calledBack: () => void, isL
   const run = (work: () => unknown): Promise<unknown> => enter(async () => outgoing(await work()));
   const read = (path: readonly string[]): unknown => {
     const [member, owner] = memberAt(value, path);
-    const isMethod = typeof member === "function" && !isTarget(member) && !standIns.has(member) && isTarget(owner);
+    const isMethod =
+      typeof member === "function" && !isTarget(member) && !bindingProxies.has(member) && isTarget(owner);
     return isMethod ? (member as Callback).bind(owner) : member;
   };
   const at = (path: readonly string[], own: object): object => {
@@ -151,7 +152,7 @@ export function callMember(gates: Gates, reference: object, path: readonly strin
   return arrive(gates, result);
 }
 
-/** Returns a stand-in for the result. Code can await it, or call its members at once as RPC allows. */
+/** Returns a proxy for the result. Code can await it, or call its members at once as RPC allows. */
 export function callBinding(
   gates: Gates,
   call: (args: unknown[]) => unknown,
@@ -187,7 +188,7 @@ function unlessWritable(part: object): object {
 
 /** That of a call with the arguments of `fetch`. */
 export function signalOf([input, init]: readonly unknown[]): AbortSignal | undefined {
-  const { signal } = (standIns.has(init as object) ? {} : Object(init)) as { readonly signal?: unknown };
+  const { signal } = (bindingProxies.has(init as object) ? {} : Object(init)) as { readonly signal?: unknown };
   if (signal instanceof AbortSignal) return signal;
   return input instanceof Request ? input.signal : undefined;
 }
@@ -203,7 +204,7 @@ function pendingResult(gates: Gates, settled: Promise<unknown>, valueOf: () => u
       return promise(name) ?? remoteMember(valueOf, name);
     },
   });
-  standIns.set(proxy, valueOf);
+  bindingProxies.set(proxy, valueOf);
   return proxy;
 }
 
@@ -217,7 +218,7 @@ export function remoteMember(ownerOf: () => unknown, name: string | symbol, isLe
     apply: (_, __, args: unknown[]) =>
       fromPresentCode((given) => Reflect.apply(valueOf() as Callback, ownerOf(), given), args, isLent),
   });
-  standIns.set(proxy, valueOf);
+  bindingProxies.set(proxy, valueOf);
   return proxy;
 }
 
@@ -240,7 +241,7 @@ function promiseMembers(create: () => Promise<unknown>): (name: string | symbol)
 function incoming(value: unknown): unknown {
   if (typeof value === "object" && value !== null && !isBinding(value)) disposeInOrder(value);
   return replaceWithin(value, (part) => {
-    if (standIns.has(part)) return part;
+    if (bindingProxies.has(part)) return part;
     if (isStub(part) || isOfPlatform(part, "RpcStub") || handles.test(kindOf(part))) return gatedHandle(part);
     // Reading a body is the most common wait after a call, and one whole segment costs less than many lazy ones.
     if ("bodyUsed" in part) for (const name of bodyReaders) intercept(part, name, endInSegment);
@@ -284,7 +285,7 @@ export function gatedHandle(handle: object, isLent = false): object {
       return own && { ...own, configurable: true };
     },
   });
-  standIns.set(proxy, () => handle);
+  bindingProxies.set(proxy, () => handle);
   return proxy;
 }
 

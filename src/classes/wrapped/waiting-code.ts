@@ -50,7 +50,7 @@ import { alarmMethod, alarmRetries } from "../effects/schedules.ts";
 import type { Access } from "../instance/access.ts";
 import { ClassCode, type ClassDefinition } from "../instance/class-code.ts";
 import { hasMethod } from "../instance/class-members.ts";
-import { standIns } from "../base/stand-ins.ts";
+import { bindingProxies } from "../base/binding-proxies.ts";
 import { ownDisposer } from "../sandbox/binding-values.ts";
 import { unlessUserStub } from "../sandbox/user-stubs.ts";
 import { type MethodRun, outsideRuns, presentRun } from "../sandbox/late-code.ts";
@@ -233,7 +233,7 @@ export class WaitingCode extends ClassCode {
       if (attached.length === 0) throw result.error;
     }
     // A stub of the platform, or one that this call has borrowed, would not outlast the call.
-    const found = withReferences((reference) => !standIns.has(unlessUserStub(reference)));
+    const found = withReferences((reference) => !bindingProxies.has(unlessUserStub(reference)));
     const bytes = encodeResult(result, name, maxCollectedBytes, found);
     const { rest } = found;
     if (found.length === 0 && rest === undefined && dispose === undefined) return new Encoded(bytes);

@@ -261,11 +261,11 @@ export function keyIndexes(
   };
 }
 
-/** Runs `work`, which fills these tables. SQLite refuses to write a table whose parent is missing, so that gets a stand-in. */
+/** Runs `work`, which fills these tables. SQLite refuses to write a table whose parent is missing, so that gets a placeholder. */
 export function withMissingParents(sql: Sql, tables: readonly { readonly table: string }[], work: () => void): void {
   const keys = tables.flatMap(({ table }) => foreignKeysOf(sql, table)).filter(({ parent }) => !hasTable(sql, parent));
   const missing = Map.groupBy(keys, ({ parent }) => parent);
-  for (const [parent, toParent] of missing) sql.exec(`CREATE TABLE ${quoted(parent)} (${standInFor(toParent)})`);
+  for (const [parent, toParent] of missing) sql.exec(`CREATE TABLE ${quoted(parent)} (${placeholderFor(toParent)})`);
   work();
   for (const parent of missing.keys()) sql.exec(`DROP TABLE ${quoted(parent)}`);
 }
@@ -320,17 +320,17 @@ export function dropDefinitions(
     }
   }
   withKeyIndexes(sql, keys, () => {
-    const standIns: string[] = [];
+    const placeholders: string[] = [];
     for (const { table } of dropped) {
       const toTable = keys.filter(({ parent }) => parent === folded(table));
       dropTable(sql, table, toTable);
       // SQLite can't compile the actions on a table whose parent is missing.
       const referring = toTable.filter(({ child }) => child !== table);
       if (referring.length === 0) continue;
-      sql.exec(`CREATE TABLE ${quoted(table)} (${standInFor(referring)})`);
-      standIns.push(table);
+      sql.exec(`CREATE TABLE ${quoted(table)} (${placeholderFor(referring)})`);
+      placeholders.push(table);
     }
-    for (const table of standIns) sql.exec(`DROP TABLE ${quoted(table)}`);
+    for (const table of placeholders) sql.exec(`DROP TABLE ${quoted(table)}`);
   });
   for (const { table } of kept) for (const event of skippedEvents) sql.exec(`DROP TRIGGER ${skipping(table, event)}`);
 }
@@ -356,7 +356,7 @@ function dropTable(sql: Sql, table: string, keys: readonly ForeignKey[]): void {
 }
 
 /** Defines a table to which these keys can refer, and which refers to none. */
-function standInFor(keys: readonly ForeignKey[]): string {
+function placeholderFor(keys: readonly ForeignKey[]): string {
   const primary = keys.find(({ to }) => to.length === 0)?.from.map((_, at) => `raft_key_${at}`) ?? ["raft_key"];
   const unique = keys.flatMap(({ to }) => (to.length === 0 ? [] : `UNIQUE (${listed(to)})`));
   const columns = new Set([...primary, ...keys.flatMap(({ to }) => to)]);

@@ -6,18 +6,18 @@
  */
 export function keepFocus(root: Element): void {
   let path: readonly HTMLElement[] = [];
-  let standIn: HTMLElement | undefined;
+  let fallback: HTMLElement | undefined;
   root.addEventListener("focusin", (event) => {
-    if (event.target === standIn) return;
-    standIn = undefined;
+    if (event.target === fallback) return;
+    fallback = undefined;
     path = event.composedPath().filter((one) => one instanceof HTMLElement);
   });
   const mend = (): void => {
     const active = document.activeElement;
     const nearest = path.find((one) => one.checkVisibility() && !one.matches(":disabled"));
     const isLost = nearest !== path[0] && (active === document.body || active === path[0]);
-    if (nearest === undefined || nearest === active || !(isLost || active === standIn)) return;
-    standIn = nearest === path[0] ? undefined : nearest;
+    if (nearest === undefined || nearest === active || !(isLost || active === fallback)) return;
+    fallback = nearest === path[0] ? undefined : nearest;
     if (nearest.tabIndex < 0) nearest.tabIndex = -1;
     nearest.focus({ preventScroll: true });
   };

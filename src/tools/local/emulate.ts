@@ -58,7 +58,7 @@ function placedImport(): string {
   return `import { placed } from ${JSON.stringify(shippedModule("tools/emulator/jurisdictions"))};`;
 }
 
-/** The entry module of another Worker, which needs only the stand-in for jurisdictions. */
+/** The entry module of another Worker, which needs only the emulation of jurisdictions. */
 function placedEntry(project: Project): { contents: string; resolveDir: string; sourcefile: string } {
   const { path = packagePath } = project;
   const main = JSON.stringify(resolve(path, project.worker.entry));

@@ -77,13 +77,13 @@ function wrapMethods<Self extends object>(
  * groups. The entrypoints `Raft` and `KvNamespace` get an isolate's `env`, whose bindings use the emulated network.
  */
 export function separateIsolates(): void {
-  const standIns = new WeakSet<ClusterClient>();
+  const substitutes = new WeakSet<ClusterClient>();
   wrapMethods(ClusterClient.prototype, (shared, call) => {
     const context = contexts.getStore();
-    if (!(context instanceof RequestContext) || standIns.has(shared)) return call(shared);
+    if (!(context instanceof RequestContext) || substitutes.has(shared)) return call(shared);
     const { clients } = context.isolate;
     const own = clients.getOrInsertComputed(shared, () => new ClusterClient());
-    standIns.add(own);
+    substitutes.add(own);
     return call(own);
   });
   for (const { prototype } of [Raft, KvNamespace]) wrapMethods<object>(prototype, inLatestIsolate);

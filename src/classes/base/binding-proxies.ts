@@ -1,14 +1,14 @@
 /**
- * Lists the stand-ins, which a replicated class gets in place of bindings, stubs and the results of their calls.
+ * Lists the proxies that a replicated class gets in place of bindings, stubs and the results of their calls.
  *
- * A stand-in is a proxy that looks like an empty object, but is not data.
+ * Such a proxy looks like an empty object, but is not data.
  */
 
 /**
- * For each stand-in, a function that returns the real value. If the stand-in represents the result of a call, that
+ * For each proxy, a function that returns the real value. If the proxy represents the result of a call, that
  * value exists only once the call has been made.
  */
-export const standIns = new WeakMap<object, () => unknown>();
+export const bindingProxies = new WeakMap<object, () => unknown>();
 
 /** @param what begins the message */
 export function notData(what: string): TypeError {
