@@ -9,7 +9,7 @@ import type { WorkItem, WorkListOptions, WorkPage, WorkSelection } from "../../n
 import { thrownText } from "../base/thrown-text.ts";
 import { withNewId, write } from "../calls/object-calls.ts";
 import { type CallResult, decodeResult, encodeCall, noSuchMethod } from "../codec/call-codec.ts";
-import { type Position, workMethod, type WorkQuery } from "./work-list.ts";
+import { type WorkListCursor, workMethod, type WorkQuery } from "./work-list.ts";
 import type { Steered, Steering } from "./work-steering.ts";
 
 /** The most items of a page, and of one write. */
@@ -31,7 +31,7 @@ export async function listWork(target: Target, options: WorkListOptions = {}): P
   if (!Number.isInteger(limit) || limit < 1 || limit > maxWorkItems) {
     throw invalid(`\`limit\` must be an integer from 1 to ${maxWorkItems}.`);
   }
-  const request: WorkQuery = { ...filter, limit, after: after === undefined ? null : positionIn(after) };
+  const request: WorkQuery = { ...filter, limit, after: after === undefined ? null : cursorIn(after) };
   const cluster = clientOf(target);
   const { nodes, newest } = await reportGroup(cluster, target);
   const members = nodes.map(({ member }) => member).filter(({ id }) => id === newest?.status.id);
@@ -41,7 +41,7 @@ export async function listWork(target: Target, options: WorkListOptions = {}): P
     consistency: "stale",
     ...(members.length > 0 && { members }),
   });
-  const { items, next } = valueIn(decodeResult(answer.body)) as { items: WorkItem[]; next: Position | null };
+  const { items, next } = valueIn(decodeResult(answer.body)) as { items: WorkItem[]; next: WorkListCursor | null };
   return { items, next: next && cursorOf(next) };
 }
 
@@ -57,7 +57,7 @@ export async function steerWork(
     throw invalid("Select the work by exactly one of `id`, `target` and `all`.");
   }
   const steering = { ...filter, action, failing: filter.id === undefined && !pending, limit: maxWorkItems };
-  let [count, after]: [number, Position | null] = [0, null];
+  let [count, after]: [number, WorkListCursor | null] = [0, null];
   do {
     const call = withNewId(target, { method: workMethod, args: [{ ...steering, after } satisfies Steering] });
     const steered = await write(target, call)
@@ -98,11 +98,11 @@ function checked<Options extends object>(options: Options, types: Readonly<Recor
   return options;
 }
 
-function cursorOf(position: Position): string {
+function cursorOf(position: WorkListCursor): string {
   return new TextEncoder().encode(JSON.stringify(position)).toBase64({ alphabet: "base64url", omitPadding: true });
 }
 
-function positionIn(cursor: string): Position {
+function cursorIn(cursor: string): WorkListCursor {
   try {
     const text = new TextDecoder().decode(Uint8Array.fromBase64(cursor, { alphabet: "base64url" }));
     const [section, queue, number] = JSON.parse(text) as unknown[];

@@ -18,21 +18,21 @@ import { thenArguments, asidePrefix, isAside, methodIn, partsOfQueue } from "./s
 export const workMethod = "#work";
 
 /** The list continues in this section and queue, behind the item with this number. */
-export type Position = readonly [section: number, queue: string, number: number];
+export type WorkListCursor = readonly [section: number, queue: string, number: number];
 
 export interface WorkQuery extends Omit<WorkListOptions, "after" | "limit"> {
-  readonly after: Position | null;
+  readonly after: WorkListCursor | null;
   readonly limit: number;
 }
 
 export interface Found {
   readonly item: WorkItem;
-  readonly position: Position;
+  readonly position: WorkListCursor;
   readonly source: DueEffect | PlannedCall;
 }
 
 /** One row that the list has examined, and the bytes that it has read for it. */
-type Step = (Found | { readonly position: Position }) & { readonly bytes?: number };
+type Step = (Found | { readonly position: WorkListCursor }) & { readonly bytes?: number };
 type WorkParts = Pick<Parts, "effects" | "schedules">;
 
 const sections = { alarm: 0, schedules: 1, aside: 2, effects: 3 } as const;
@@ -43,11 +43,11 @@ export function findWork(
   parts: WorkParts,
   query: WorkQuery,
   timeMs: number,
-): { readonly found: readonly Found[]; readonly next: Position | null } {
+): { readonly found: readonly Found[]; readonly next: WorkListCursor | null } {
   const { id, target, failing = false, limit } = query;
   const found: Found[] = [];
   let [steps, bytes] = [0, 0];
-  let last: Position | null = null;
+  let last: WorkListCursor | null = null;
   for (const step of stepsOf(parts, query, timeMs)) {
     if (found.length === limit || steps >= maxPerPage.steps || bytes >= maxPerPage.bytes) return { found, next: last };
     [steps, bytes, last] = [steps + 1, bytes + (step.bytes ?? 0), step.position];
@@ -76,9 +76,9 @@ export function listedItem({ item, source }: Found, hasDetails: boolean): WorkIt
 }
 
 function* stepsOf({ effects: { table }, schedules }: WorkParts, query: WorkQuery, timeMs: number): Generator<Step> {
-  const start = query.id === undefined ? (query.after ?? [sections.alarm, "", 0]) : positionBefore(table, query.id);
+  const start = query.id === undefined ? (query.after ?? [sections.alarm, "", 0]) : cursorBefore(table, query.id);
   if (start === null) return;
-  const from = (section: number): Position => (section === start[0] ? start : [section, "", 0]);
+  const from = (section: number): WorkListCursor => (section === start[0] ? start : [section, "", 0]);
   const alarm = query.after === null && start[0] === sections.alarm ? schedules.alarm : undefined;
   if (alarm !== undefined) yield { item: itemOfCall(alarm), position: [sections.schedules, "", 0], source: alarm };
   if (start[0] <= sections.schedules && (query.target?.startsWith("method ") ?? true)) {
@@ -89,7 +89,7 @@ function* stepsOf({ effects: { table }, schedules }: WorkParts, query: WorkQuery
   }
 }
 
-function positionBefore(table: EffectTable, id: string): Position | null {
+function cursorBefore(table: EffectTable, id: string): WorkListCursor | null {
   if (id.startsWith("alarm")) return [sections.alarm, "", 0];
   if (/^[1-9]\d{0,15}$/.test(id)) return [sections.schedules, "", Number(id) - 1];
   const found = table.find(id);
@@ -97,7 +97,7 @@ function positionBefore(table: EffectTable, id: string): Position | null {
   return [isAside(found.target) ? sections.aside : sections.effects, found.target, found.number - 1];
 }
 
-function* effectSteps(table: EffectTable, from: Position, query: WorkQuery, timeMs: number): Generator<Step> {
+function* effectSteps(table: EffectTable, from: WorkListCursor, query: WorkQuery, timeMs: number): Generator<Step> {
   const [section, first, after] = from;
   const isOfAside = section === sections.aside;
   const onlyFirst = query.failing === true && !isOfAside;

@@ -2,7 +2,7 @@
 
 import type { CommandContext } from "../base/parts.ts";
 import type { Parts } from "../base/replicated-class.ts";
-import { findWork, type Found, type Position, type WorkQuery } from "./work-list.ts";
+import { findWork, type Found, type WorkListCursor, type WorkQuery } from "./work-list.ts";
 
 export interface Steering extends WorkQuery {
   readonly action: "retry" | "cancel";
@@ -11,7 +11,7 @@ export interface Steering extends WorkQuery {
 export interface Steered {
   readonly count: number;
   /** Where another write has to continue, because the work of one is bounded. */
-  readonly next: Position | null;
+  readonly next: WorkListCursor | null;
 }
 
 export function steer(parts: Parts, { action, ...query }: Steering, command: CommandContext): Steered {

@@ -16,7 +16,7 @@ import {
   isKeyValue,
   type KeyRange,
   type KeyValue,
-  type Position,
+  type DigestPosition,
   positionAfter,
   positionBehind,
   readKey,
@@ -40,10 +40,10 @@ const allowedGrowth = 2;
 export function continuing(
   sql: Sql,
   key: readonly string[],
-  start: Position,
+  start: DigestPosition,
   count: number,
   lastKey: readonly Exact[],
-): Position | undefined {
+): DigestPosition | undefined {
   const table = new KeyedTable(sql, start.table, key);
   const next = positionAfter(sql, key, start, count, lastKey);
   let { ranges = [], allowance } = start.limits ?? {};
@@ -66,7 +66,7 @@ export function continuing(
   if (bound !== undefined) {
     return { table: start.table, key: bound, skipped: 0, limits: { ranges: ranges.slice(0, finished), allowance } };
   }
-  const within = (all: readonly KeyRange[]): Position => ({ ...next, limits: { ranges: all, allowance } });
+  const within = (all: readonly KeyRange[]): DigestPosition => ({ ...next, limits: { ranges: all, allowance } });
   while (ranges.length < maxRanges) {
     const inner = table.rangeAround(lastKey, ranges);
     if (inner === undefined) break;

@@ -12,7 +12,7 @@ export type KeyValue = Exclude<Exact, RawText | null>;
  * long for a header, or have a value that JSON can't express. Then `key` is the beginning of that key or an earlier
  * key, and the part begins `skipped` rows from there.
  */
-export interface Position {
+export interface DigestPosition {
   readonly table: string;
   readonly key: readonly KeyValue[];
   readonly skipped: number;
@@ -32,14 +32,17 @@ export interface KeyRange {
   /** The range has the keys whose first columns are at most these values. Empty for the whole table. */
   readonly bound: readonly KeyValue[];
   /** The position after the row that was its last when the pass entered it. */
-  readonly end: Pick<Position, "key" | "skipped">;
+  readonly end: Pick<DigestPosition, "key" | "skipped">;
 }
 
 /** The most characters or bytes of a key that a position may have, because it travels in a header. */
 const maxKeyLength = 128;
 
 /** A statement from its `FROM` on. The limit and the offset follow its values. */
-export function rowsFrom(key: readonly string[], position: Position): { source: string; values: readonly Value[] } {
+export function rowsFrom(
+  key: readonly string[],
+  position: DigestPosition,
+): { source: string; values: readonly Value[] } {
   const values: Value[] = [];
   const operator = position.skipped === 0 ? ">" : ">=";
   const begins = position.key.length === 0 ? "1" : compared(key, operator, position.key, values);
@@ -49,7 +52,7 @@ export function rowsFrom(key: readonly string[], position: Position): { source: 
   return { source: `FROM ${table} WHERE ${begins} ORDER BY ${order} LIMIT ? OFFSET ?`, values };
 }
 
-export function startOf(table: string): Position {
+export function startOf(table: string): DigestPosition {
   return { table, key: [], skipped: 0 };
 }
 
@@ -57,10 +60,10 @@ export function startOf(table: string): Position {
 export function positionAfter(
   sql: Sql,
   key: readonly string[],
-  start: Position,
+  start: DigestPosition,
   count: number,
   lastKey: readonly Exact[],
-): Position {
+): DigestPosition {
   const { table } = start;
   const skippedBefore = start.skipped === 0 && start.key.length > 0 ? 1 : start.skipped;
   const byOffset = { table, key: start.key, skipped: skippedBefore + count };
@@ -72,7 +75,12 @@ export function positionAfter(
 }
 
 /** Returns the position after the row with this key. */
-export function positionBehind(sql: Sql, table: string, key: readonly string[], row: readonly KeyValue[]): Position {
+export function positionBehind(
+  sql: Sql,
+  table: string,
+  key: readonly string[],
+  row: readonly KeyValue[],
+): DigestPosition {
   const beginning = beginningOf(row);
   if (beginning === null) return { table, key: row, skipped: 0 };
   const values: Value[] = [];
@@ -88,7 +96,7 @@ export function isExact(value: SqlRow[string] | undefined): value is SqlRow[stri
   return typeof value === "string" ? !value.includes("\uFFFD") : value !== undefined;
 }
 
-export function readKey(sql: Sql, key: readonly string[], start: Position, offset: number): readonly Exact[] {
+export function readKey(sql: Sql, key: readonly string[], start: DigestPosition, offset: number): readonly Exact[] {
   const { source, values } = rowsFrom(key, start);
   const columns = key.map((column) => ({ name: quoted(column), affinity: "numeric" as const }));
   return readExact(sql, columns, source, [...values, 1, start.skipped + offset]).flat();
@@ -127,7 +135,7 @@ type EncodedKey = readonly (number[] | number | string | { integer: string })[];
 type NearKey = [shared: number, rest: string];
 type EncodedLimits = [ranges: [NearKey, NearKey, number][], allowance?: Limits["allowance"]];
 
-export function encodePosition({ table, key, skipped, limits }: Position): string {
+export function encodePosition({ table, key, skipped, limits }: DigestPosition): string {
   const start = [table, encodeKey(key), skipped];
   if (limits === undefined) return JSON.stringify(start);
   const own = JSON.stringify(start[1]);
@@ -141,7 +149,7 @@ export function encodePosition({ table, key, skipped, limits }: Position): strin
   return JSON.stringify([...start, ranges, ...(limits.allowance === undefined ? [] : [limits.allowance])]);
 }
 
-export function decodePosition(text: string): Position {
+export function decodePosition(text: string): DigestPosition {
   if (text === "") return startOf("");
   const [table, key, skipped, ...limits] = JSON.parse(text) as [string, EncodedKey, number, ...Partial<EncodedLimits>];
   const [encoded = [], allowance] = limits;

@@ -14,7 +14,7 @@ import {
   decodePosition,
   encodePosition,
   isExact,
-  type Position,
+  type DigestPosition,
   readKey,
   rowsFrom,
   startOf,
@@ -171,7 +171,7 @@ export function readExactShape(sql: Sql, table: string, rowid: string | undefine
 function readRows(
   sql: Sql,
   { table, key, columns, details, hasSizes }: Shape,
-  position: Position,
+  position: DigestPosition,
   maxWork: number,
 ): {
   readonly rows: readonly SqlRow[];

@@ -4,7 +4,7 @@ import { equalBytes } from "../../../src/support/bytes/compare.ts";
 import { Api } from "../../../src/client/transport/api.ts";
 import { RaftError } from "../../../src/client/base/errors.ts";
 import { Place, type WaiterRequest } from "../../../src/store/service/coordination/place.ts";
-import type { QueuePosition } from "../../../src/store/service/coordination/waiter.ts";
+import type { QueueStatus } from "../../../src/store/service/coordination/waiter.ts";
 import type { CommandBody, TxnOperation } from "../../../src/store/model/model.ts";
 import { Commands } from "../../../src/store/machine/commands.ts";
 import { Deduplicator } from "../../../src/store/machine/idempotency/deduplicator.ts";
@@ -86,7 +86,7 @@ export const callMutants: readonly Mutant[] = [
 
 export function admitFirstWaiter(): Undo {
   return patchMethod(Place.prototype, "take", async (self, inputs, original) => {
-    const standing = (await original(...inputs)) as QueuePosition;
+    const standing = (await original(...inputs)) as QueueStatus;
     return standing.ahead === (self["request"] as WaiterRequest).slots ? { ...standing, ahead: 0 } : standing;
   });
 }

@@ -10,7 +10,7 @@ import { concatenate } from "../../../support/bytes/records.ts";
 import { permitWaiting } from "../../service/access/guard.ts";
 import { Place, type WaiterRequest } from "../../service/coordination/place.ts";
 import { checkedName, storedName, WaitQueue } from "../../service/coordination/wait-queue.ts";
-import type { QueuePosition } from "../../service/coordination/waiter.ts";
+import type { QueueStatus } from "../../service/coordination/waiter.ts";
 import { ApiError } from "../../../group/base/errors.ts";
 import { keyJson } from "../../model/item-json.ts";
 import { maxKeyBytes } from "../../model/limits.ts";
@@ -53,8 +53,8 @@ async function enterQueue(call: GroupRequest): Promise<Response> {
   const [wanted, ttlMs] = [waiterRequestOf(call, request.signal), leaseTtlMsOf(parameters)];
   const idempotencyKey = { key: idempotencyKeyOf(headers) ?? crypto.randomUUID(), session: "" };
   const taking = new Place(wanted).take(value, ttlMs === undefined ? undefined : { ttlMs, idempotencyKey });
-  const queuePosition = await outliving(call, taking);
-  return jsonResponse(200, queuePositionJson(queuePosition, wanted), queuePosition.position);
+  const queueStatus = await outliving(call, taking);
+  return jsonResponse(200, queueStatusJson(queueStatus, wanted), queueStatus.position);
 }
 
 /**
@@ -75,8 +75,8 @@ async function awaitAdmission(call: GroupRequest): Promise<Response> {
   const waiting = outliving(call, new Place(wanted).wait(waiter, waitMs));
   memoryOf(request).keepUntil(waiting);
   const outcome = async (): Promise<object> => {
-    const queuePosition = await waiting;
-    if (queuePosition !== undefined) return queuePositionJson(queuePosition, wanted);
+    const queueStatus = await waiting;
+    if (queueStatus !== undefined) return queueStatusJson(queueStatus, wanted);
     if (parameters.text("kind") === "permits") throw new ApiError("lock_not_held", "The place in the queue was lost.");
     throw storeRefusal({ reason: "lease_not_found" }, { isConclusive: true });
   };
@@ -119,7 +119,7 @@ function layoutOf({ parameters }: GroupRequest, lease: LeaseId): { name: Uint8Ar
   return { name: storedName(kind, checkedName(given)), ending: BigInt(lease).toString(16), slots: 1 };
 }
 
-function queuePositionJson({ waiter, ahead }: QueuePosition, { slots }: WaiterRequest): object {
+function queueStatusJson({ waiter, ahead }: QueueStatus, { slots }: WaiterRequest): object {
   if (waiter === undefined) return { held: false, ahead, place: null };
   const place = { ...keyJson(waiter.key), token: waiter.token, mod_revision: waiter.modRevision };
   return ahead < slots ? { held: true, place } : { held: false, ahead, place };

@@ -14,7 +14,7 @@ import type { StoreClient } from "../store.ts";
 import { RequestLease } from "./request-lease.ts";
 import { type Entered, type RequestWait, Place, type WaiterLease } from "./place.ts";
 import type { WaitQueue } from "./wait-queue.ts";
-import type { QueuePosition, Waiter } from "./waiter.ts";
+import type { QueueStatus, Waiter } from "./waiter.ts";
 import { storeRefusal } from "../refusals.ts";
 
 export interface AcquireRequest {
@@ -71,17 +71,15 @@ async function tryOrWait(queue: WaitQueue, request: AcquireRequest): Promise<Acq
     const entered = await place.enter(value, { alone: waitMs === 0, repetition });
     const { waiter, isForeign, count, position } = entered;
     if (waiter !== undefined) {
-      const queuePosition = (await refresh(queue, waiter, entered))
-        ? await place.queuePositionAfter(entered)
-        : undefined;
+      const queueStatus = (await refresh(queue, waiter, entered)) ? await place.queueStatusAfter(entered) : undefined;
       // The waiter is gone, so it can be added again.
-      if (queuePosition?.waiter === undefined) continue;
-      if (queuePosition.ahead === 0) await place.finish(waiter, queuePosition);
-      if (queuePosition.ahead === 0 || waitMs === 0) return acquiredOf(queuePosition);
+      if (queueStatus?.waiter === undefined) continue;
+      if (queueStatus.ahead === 0) await place.finish(waiter, queueStatus);
+      if (queueStatus.ahead === 0 || waitMs === 0) return acquiredOf(queueStatus);
       const last = await place.wait(
         waiter,
         waitMs,
-        isOwn ? waitOfRequest(queue, waiter, lease.ttlMs, queuePosition) : undefined,
+        isOwn ? waitOfRequest(queue, waiter, lease.ttlMs, queueStatus) : undefined,
       );
       if (last === undefined) throw leaseEnded();
       return acquiredOf(isOwn && last.ahead > 0 ? { ...last, waiter: undefined } : last);
@@ -106,13 +104,13 @@ async function refresh(queue: WaitQueue, waiter: Waiter, entered: Entered): Prom
   return txn.succeeded;
 }
 
-function waitOfRequest(queue: WaitQueue, waiter: Waiter, ttlMs: number, entered: QueuePosition): RequestWait {
+function waitOfRequest(queue: WaitQueue, waiter: Waiter, ttlMs: number, entered: QueueStatus): RequestWait {
   const end = new AbortController();
   const lease = new RequestLease(queue, waiter, ttlMs, (denial) => end.abort(denial ?? leaseEnded()));
   return { lease, ended: end.signal, entered };
 }
 
-function acquiredOf({ waiter, ahead, revision, position }: QueuePosition): Acquired {
+function acquiredOf({ waiter, ahead, revision, position }: QueueStatus): Acquired {
   const isFirst = waiter !== undefined && ahead === 0;
   return isFirst ? { held: true, waiter, revision, position } : { held: false, waiter, ahead, position };
 }

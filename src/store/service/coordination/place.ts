@@ -22,7 +22,7 @@ import { enterWatch } from "../watch/store-watch.ts";
 import type { RequestLease } from "./request-lease.ts";
 import { isRankOf, untilAdmitted, untilFirst } from "./admission.ts";
 import type { WaitQueue } from "./wait-queue.ts";
-import { type QueueMoment, type QueuePosition, type Waiter, waiterOf } from "./waiter.ts";
+import { type QueueMoment, type QueueStatus, type Waiter, waiterOf } from "./waiter.ts";
 
 /** An existing lease, or the TTL of one that the request creates for itself. A waiter lasts as long as its lease. */
 export type WaiterLease = LeaseId | { readonly ttlMs: number };
@@ -90,10 +90,10 @@ export interface RequestWait {
   /**
    * The queue position before the wait. It is also the outcome if the group is too busy for a last read of the queue.
    */
-  readonly entered: QueuePosition;
+  readonly entered: QueueStatus;
 }
 
-type WaitOutcome = QueuePosition & { readonly isFresh?: boolean };
+type WaitOutcome = QueueStatus & { readonly isFresh?: boolean };
 
 /** A client whose connection has broken has this long to take its place again, and so to keep its position. */
 const reconnectMs = 1000;
@@ -108,18 +108,18 @@ export class Place {
   }
 
   /** Enters the queue and returns the queue position, for a client that waits in a later request. */
-  async take(value: Uint8Array, grant?: Grant): Promise<QueuePosition> {
+  async take(value: Uint8Array, grant?: Grant): Promise<QueueStatus> {
     const { queue, slots, stays } = this.request;
     const entered = await this.enter(value, { alone: slots === 1 && !stays, repetition: { harmless: true }, grant });
     const { waiter } = entered;
-    let queuePosition = await this.queuePositionAfter(entered);
-    if (queuePosition === undefined) return await this.take(value);
-    if (waiter === undefined) return queuePosition;
-    if (queuePosition.ahead >= slots && !stays) queuePosition = await queue.giveUp(waiter, slots);
+    let queueStatus = await this.queueStatusAfter(entered);
+    if (queueStatus === undefined) return await this.take(value);
+    if (waiter === undefined) return queueStatus;
+    if (queueStatus.ahead >= slots && !stays) queueStatus = await queue.giveUp(waiter, slots);
     // If the key already existed, this request may be a delayed attempt, and its client may already be working under
     // this place. So the cleanup in `finish` runs only for a new waiter.
-    if (entered.isNew) await this.finish(waiter, queuePosition);
-    return queuePosition;
+    if (entered.isNew) await this.finish(waiter, queueStatus);
+    return queueStatus;
   }
 
   /**
@@ -155,7 +155,7 @@ export class Place {
    * restore has written together share a token, so such a waiter needs a new token. It is then deleted, the result is
    * undefined, and the caller must enter again.
    */
-  async queuePositionAfter({ waiter, count, isNew, revision, position }: Entered): Promise<QueuePosition | undefined> {
+  async queueStatusAfter({ waiter, count, isNew, revision, position }: Entered): Promise<QueueStatus | undefined> {
     const { queue, slots } = this.request;
     if (waiter === undefined) return { waiter, ahead: count, revision, position };
     if (isNew || count <= slots) return { waiter, ahead: count - 1, revision, position };
@@ -165,12 +165,12 @@ export class Place {
   }
 
   /** Waits until the place is admitted or the time is over. Returns undefined if the place no longer exists. */
-  async wait(waiter: Waiter, waitMs: number, own?: RequestWait): Promise<QueuePosition | undefined> {
+  async wait(waiter: Waiter, waitMs: number, own?: RequestWait): Promise<QueueStatus | undefined> {
     const { queue, signal } = this.request;
     const over = new AbortController();
     const timer = setTimeout(() => over.abort(new WaitTimeout("the wait has timed out")), waitMs);
     let slot: Slot | undefined;
-    let queuePosition: QueuePosition | undefined;
+    let queueStatus: QueueStatus | undefined;
     try {
       slot = enterWatch(queue.store.target, queue.span);
       queue.store.target.memory?.leaveRequests?.();
@@ -183,37 +183,32 @@ export class Place {
       );
       // A new holder must have the whole TTL of the request's lease.
       const hasEnded = this.isAdmitted(outcome) && outcome?.isFresh !== true && (await own?.lease.renew()) === false;
-      queuePosition = hasEnded ? undefined : outcome;
-      return queuePosition;
+      queueStatus = hasEnded ? undefined : outcome;
+      return queueStatus;
     } finally {
       clearTimeout(timer);
       own?.lease.stop();
-      await this.finish(waiter, queuePosition, slot, own?.lease);
+      await this.finish(waiter, queueStatus, slot, own?.lease);
     }
   }
 
   /**
    * Ends a request that has a place. `wait` and `take` do that themselves.
    *
-   * @param queuePosition undefined if the request has no outcome
+   * @param queueStatus undefined if the request has no outcome
    */
-  async finish(
-    waiter: Waiter,
-    queuePosition: QueuePosition | undefined,
-    slot?: Slot,
-    own?: RequestLease,
-  ): Promise<void> {
+  async finish(waiter: Waiter, queueStatus: QueueStatus | undefined, slot?: Slot, own?: RequestLease): Promise<void> {
     const steps = [
-      this.isAdmitted(queuePosition) ? own?.dropMargin() : undefined,
-      this.deleteIfUnused(waiter, queuePosition),
+      this.isAdmitted(queueStatus) ? own?.dropMargin() : undefined,
+      this.deleteIfUnused(waiter, queueStatus),
     ];
     const work = Promise.all(steps.filter((step) => step !== undefined)).finally(() => slot?.release());
     if (this.request.background === undefined) await work;
     else this.request.background(work);
   }
 
-  private isAdmitted(queuePosition: QueuePosition | undefined): boolean {
-    return queuePosition?.waiter !== undefined && queuePosition.ahead < this.request.slots;
+  private isAdmitted(queueStatus: QueueStatus | undefined): boolean {
+    return queueStatus?.waiter !== undefined && queueStatus.ahead < this.request.slots;
   }
 
   private async awaitOutcome(
@@ -233,7 +228,7 @@ export class Place {
   /**
    * Finds the outcome of a wait that has timed out or was aborted. The place may have been admitted just before that.
    */
-  private async lastLook(waiter: Waiter, own: RequestWait | undefined): Promise<QueuePosition | undefined> {
+  private async lastLook(waiter: Waiter, own: RequestWait | undefined): Promise<QueueStatus | undefined> {
     const { queue, slots, stays, reconnects, signal } = this.request;
     if (signal.aborted && reconnects) return undefined;
     try {
@@ -248,12 +243,12 @@ export class Place {
   }
 
   /** If the client has given the lease and does not reconnect, the place stays until that lease ends. */
-  private async deleteIfUnused(waiter: Waiter, queuePosition: QueuePosition | undefined): Promise<void> {
+  private async deleteIfUnused(waiter: Waiter, queueStatus: QueueStatus | undefined): Promise<void> {
     const { queue, lease, reconnects, signal } = this.request;
     if (typeof lease === "object") {
       // Only this request knows the lease, and it hands the lease over only to a holder that is still connected.
-      const hasLeft = queuePosition !== undefined && queuePosition.waiter === undefined;
-      if (this.isAdmitted(queuePosition) ? signal.aborted : !hasLeft) await queue.abandon(waiter);
+      const hasLeft = queueStatus !== undefined && queueStatus.waiter === undefined;
+      if (this.isAdmitted(queueStatus) ? signal.aborted : !hasLeft) await queue.abandon(waiter);
     } else if (reconnects && signal.aborted) {
       await pause(reconnectMs);
       await queue.abandon(waiter, keyHas(waiter.key, "mod", waiter.modRevision));

@@ -24,7 +24,7 @@ import {
   type Rank,
   rankIn,
   type Renewed,
-  type QueuePosition,
+  type QueueStatus,
   type Waiter,
   type WaiterId,
   type WaiterName,
@@ -142,7 +142,7 @@ export class WaitQueue {
    * not admitted, and deleted its waiter a round trip later. A free slot could pass to that waiter meanwhile, and go
    * unused. In a rush, each slot would pass from one leaving waiter to the next.
    */
-  async giveUp(waiter: Waiter, slots: number): Promise<QueuePosition> {
+  async giveUp(waiter: Waiter, slots: number): Promise<QueueStatus> {
     if (slots === 1) return await this.giveUpUnlessFirst(waiter);
     const command = { kind: "waiter", ...this.span, createRevision: waiter.token, action: "giveUp", slots } as const;
     const done = await this.store.command("waiter", command, { harmless: true }).catch(ignoring("key_not_found"));
@@ -152,7 +152,7 @@ export class WaitQueue {
   }
 
   /** A waiter is first if all other keys are newer, which a transaction can compare. */
-  private async giveUpUnlessFirst(waiter: Waiter): Promise<QueuePosition> {
+  private async giveUpUnlessFirst(waiter: Waiter): Promise<QueueStatus> {
     const { key, token } = waiter;
     const noneOlder = { ...this.span, target: "create", result: "greater", operand: token - 1 } as const;
     const compares = [keyHas(key, "create", token), noneOlder];

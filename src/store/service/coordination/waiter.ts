@@ -38,7 +38,7 @@ export interface Rank extends QueueMoment {
   readonly ahead: number;
 }
 
-export interface QueuePosition extends QueueMoment, Pick<Rank, "ahead"> {
+export interface QueueStatus extends QueueMoment, Pick<Rank, "ahead"> {
   /** Undefined if the caller is refused. */
   readonly waiter: Waiter | undefined;
 }
