@@ -8,7 +8,7 @@
 
 import { type ClassConstructor, type Code, type SetupRuns, startMethod } from "../base/replicated-class.ts";
 import { alarmMethod } from "../effects/schedules.ts";
-import { Loan } from "../../node/sandbox/global-patch.ts";
+import { GlobalPatch } from "../../node/sandbox/global-patch.ts";
 import { presentRun } from "../sandbox/late-code.ts";
 import type { Access } from "./access.ts";
 import { hasAsyncMethod, isAsync, isCallable } from "./class-members.ts";
@@ -113,8 +113,8 @@ export class ClassCode implements ClassConstructor {
  * of them with each instance.
  */
 function withTimersOf(instance: Instance, construct: () => object): object {
-  const [loan, start] = [new Loan(), setInterval];
-  loan.lend(globalThis, "setInterval", (...args: Parameters<typeof setInterval>) => {
+  const [patch, start] = [new GlobalPatch(), setInterval];
+  patch.replaceFunction(globalThis, "setInterval", (...args: Parameters<typeof setInterval>) => {
     const timer = start(...args);
     if (presentRun()?.instance === instance) instance.cleanups.add(() => clearInterval(timer));
     return timer;
@@ -122,6 +122,6 @@ function withTimersOf(instance: Instance, construct: () => object): object {
   try {
     return construct();
   } finally {
-    loan.end();
+    patch.end();
   }
 }

@@ -7,8 +7,8 @@
  */
 
 import { Chance } from "../../node/sandbox/chance.ts";
-import { Loan } from "../../node/sandbox/global-patch.ts";
-import { closingWaysOut, lendTimeAndChance } from "../../node/sandbox/same-world.ts";
+import { GlobalPatch } from "../../node/sandbox/global-patch.ts";
+import { closingWaysOut, patchTimeAndChance } from "../../node/sandbox/same-world.ts";
 import { type RunTimers, takeAllTimers } from "./run-timers.ts";
 
 /** The time and the random seed that a method sees during one call. */
@@ -49,16 +49,16 @@ const outside = {
 export function enterSameWorld({ timeMs, seed }: Moment, observer: WorldObserver): () => void {
   present = observer;
   const chance = new Chance(seed);
-  const loan = new Loan();
+  const patch = new GlobalPatch();
   const { hasGates = false } = observer;
   takeAllTimers(hasGates ? undefined : observer.timers);
-  lendTimeAndChance(loan, { timeMs: () => timeMs, chance: () => chance });
-  if (!hasGates) closeWaysOut(loan);
+  patchTimeAndChance(patch, { timeMs: () => timeMs, chance: () => chance });
+  if (!hasGates) closeWaysOut(patch);
   return () => {
-    if (!loan.isOpen) return;
+    if (!patch.isOpen) return;
     present = undefined;
     takeAllTimers(undefined);
-    loan.end();
+    patch.end();
   };
 }
 

@@ -1,7 +1,7 @@
 /**
  * Replaces globals, for a while or for good.
  *
- * A `Loan` replaces globals such as `Date.now` while one replicated method runs, and puts the originals back at its
+ * A `GlobalPatch` replaces globals such as `Date.now` while one replicated method runs, and puts the originals back at its
  * `end`. The platform can stop a method without running `finally`, so each replacement first checks for that
  * (`endLostRun`). `intercept` wraps a function for the life of the isolate, and leaves it to the wrapper to pass on the
  * calls of other code.
@@ -9,9 +9,9 @@
 
 import { endLostRun } from "./lost-run.ts";
 
-export type Lender = Pick<Loan, "lend" | "replace">;
+export type Patcher = Pick<GlobalPatch, "replaceFunction" | "replace">;
 
-export class Loan {
+export class GlobalPatch {
   protected readonly undo: (() => void)[] = [];
 
   get isOpen(): boolean {
@@ -19,10 +19,10 @@ export class Loan {
   }
 
   /**
-   * Replaces a function. A library can keep the replacement, as `uuid` does at its first use. So after the loan, it
+   * Replaces a function. A library can keep the replacement, as `uuid` does at its first use. So after the patch, it
    * calls whatever function the property has then.
    */
-  lend(owner: object, name: string, during: (...args: never[]) => unknown): void {
+  replaceFunction(owner: object, name: string, during: (...args: never[]) => unknown): void {
     const before = Reflect.get(owner, name) as typeof during;
     let isPassing = false;
     const value = (...args: unknown[]): unknown => {
@@ -40,7 +40,7 @@ export class Loan {
     this.define(owner, name, { value, writable: true });
   }
 
-  /** Like `lend`, for a global that is an object or a class. */
+  /** Like `replaceFunction`, for a global that is an object or a class. */
   replace(owner: object, name: string, during: object): void {
     let value: unknown = during;
     const get = (): unknown => {

@@ -2,11 +2,11 @@
  * Replaces the globals through which a user's code could see something else on each node, or in each run.
  *
  * The methods of replicated classes and the `apply` of state machines both run in such a world. Its globals are those
- * of the whole isolate, so the loan must end before the next event.
+ * of the whole isolate, so the patch must end before the next event.
  */
 
 import type { Chance } from "./chance.ts";
-import type { Lender } from "./global-patch.ts";
+import type { Patcher } from "./global-patch.ts";
 import { letClocksFollowNow } from "./other-clocks.ts";
 import { isPoolOfRandomInt } from "./random-int.ts";
 
@@ -23,13 +23,13 @@ export interface World {
  * Lets the clocks show the world's time, and random values follow from its chance. It leaves `new Date()` alone, because
  * libraries recognize a date by the constructor that they have kept.
  */
-export function lendTimeAndChance(loan: Lender, world: World): void {
+export function patchTimeAndChance(patch: Patcher, world: World): void {
   const now = (): number => world.timeMs();
-  loan.lend(Date, "now", now);
-  loan.lend(performance, "now", now);
-  loan.lend(Math, "random", () => world.chance(false).number());
-  loan.lend(crypto, "randomUUID", () => world.chance(true).uuid());
-  loan.lend(crypto, "getRandomValues", (view: ArrayBufferView | null) => {
+  patch.replaceFunction(Date, "now", now);
+  patch.replaceFunction(performance, "now", now);
+  patch.replaceFunction(Math, "random", () => world.chance(false).number());
+  patch.replaceFunction(crypto, "randomUUID", () => world.chance(true).uuid());
+  patch.replaceFunction(crypto, "getRandomValues", (view: ArrayBufferView | null) => {
     if (view === null || isPoolOfRandomInt(view)) return view;
     world.chance(true).draw(new Uint8Array(view.buffer, view.byteOffset, view.byteLength));
     return view;
@@ -43,7 +43,7 @@ export type WayOut = "fetch" | "setInterval" | "scheduler" | "caches" | "WebSock
  *
  * @param refuse is called in place of a function, or for each member of an object
  */
-export function closingWaysOut(refuse: (name: WayOut, isFunction: boolean) => unknown): (loan: Lender) => void {
+export function closingWaysOut(refuse: (name: WayOut, isFunction: boolean) => unknown): (patch: Patcher) => void {
   const call = (name: WayOut) => (): unknown => refuse(name, true);
   const members = (name: WayOut): object => new Proxy({}, { get: () => refuse(name, false) });
   const objects = Object.entries({
@@ -52,8 +52,8 @@ export function closingWaysOut(refuse: (name: WayOut, isFunction: boolean) => un
     // Only connecting is refused. Code for accepted sockets needs the constants and the prototype.
     WebSocket: new Proxy(WebSocket, { construct: call("WebSocket") as () => object }),
   });
-  return (loan) => {
-    for (const name of ["fetch", "setInterval"] as const) loan.lend(globalThis, name, call(name));
-    for (const [name, object] of objects) loan.replace(globalThis, name, object);
+  return (patch) => {
+    for (const name of ["fetch", "setInterval"] as const) patch.replaceFunction(globalThis, name, call(name));
+    for (const [name, object] of objects) patch.replace(globalThis, name, object);
   };
 }

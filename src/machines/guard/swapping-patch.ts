@@ -1,15 +1,15 @@
 /**
- * Lends globals by assignment, which is cheap enough for each call of a state machine.
+ * Patches globals by assignment, which is cheap enough for each call of a state machine.
  *
- * A `Loan` adds and deletes properties, and turns them into accessors. V8 then discards the compiled code that reads
- * them. This loan only swaps the value, on the object that has the property. Between two loans each global is exactly as
+ * A `GlobalPatch` adds and deletes properties, and turns them into accessors. V8 then discards the compiled code that reads
+ * them. This patch only swaps the value, on the object that has the property. Between two patches each global is exactly as
  * other code has left it, so mocks and instrumentation work.
  */
 
-import { Loan } from "../../node/sandbox/global-patch.ts";
+import { GlobalPatch } from "../../node/sandbox/global-patch.ts";
 import { endLostRun } from "../../node/sandbox/lost-run.ts";
 
-export class SwappingLoan extends Loan {
+export class SwappingPatch extends GlobalPatch {
   /** A value has no getter that could notice a lost run, so its members and its constructor do that. */
   override replace(owner: object, name: string, during: object): void {
     const before = Reflect.get(owner, name) as object;
@@ -28,7 +28,7 @@ export class SwappingLoan extends Loan {
     this.swap(owner, name, value);
   }
 
-  /** Like `replace`, for a value that works after the loan too. */
+  /** Like `replace`, for a value that works after the patch too. */
   swap(owner: object, name: string, value: unknown): void {
     this.define(owner, name, { value, writable: true });
   }
