@@ -243,10 +243,10 @@ export class ClassHost<Started extends Engine = Engine> {
   }
 
   private construct(ctx: DurableObjectState): object {
-    const { life } = this.access;
+    const { gates } = this.access;
     constructing.set(ofPlatform(ctx), this);
     try {
-      return this.definition.construct(life && instanceContext(ctx, life));
+      return this.definition.construct(gates && instanceContext(ctx, gates));
     } finally {
       constructing.delete(ofPlatform(ctx));
     }
@@ -277,20 +277,20 @@ export class ClassHost<Started extends Engine = Engine> {
       if (isHeldCall(work)) return;
       // The query of a library runs each time that its `then` is called.
       const promise = Promise.resolve(work);
-      const end = access.isClassCode ? access.life?.busy() : undefined;
+      const end = access.isClassCode ? access.gates?.busy() : undefined;
       if (end === undefined) access.scope?.unawaited.add(promise);
       else promise.then(end, end);
       own.waitUntil(promise);
     };
     // An abort by the class must not reset the node, because the next leader would run the same code.
     const abort = (...args: Parameters<DurableObjectState["abort"]>): void => {
-      const life = access.isClassCode ? access.life : undefined;
-      if (access.scope === null && life === undefined) return own.abort(...args);
+      const gates = access.isClassCode ? access.gates : undefined;
+      if (access.scope === null && gates === undefined) return own.abort(...args);
       if (this.definition.isWrapped !== true) {
         access.refuse("ctx.abort() can't be used in a replicated call. Throw an error to undo the call.");
       }
       const error = new Error(args[0] ?? "ctx.abort() was called.");
-      const owner = life ?? access.scope;
+      const owner = gates ?? access.scope;
       const givenUp = args[1]?.retryAlarm === false ? owner?.instance.alarm : null;
       owner?.abort(error, givenUp ? [cancelingRetry(givenUp.retryCount, givenUp.scheduledTime)] : []);
       throw error;
@@ -308,7 +308,7 @@ export class ClassHost<Started extends Engine = Engine> {
    * instance.
    */
   private classId(): DurableObjectId {
-    const owner = this.access.life ?? this.access.scope?.instance;
+    const owner = this.access.gates ?? this.access.scope?.instance;
     const id = (owner && this.ids.get(owner)) ?? this.readId();
     if (owner !== undefined) this.ids.set(owner, id);
     return id;
@@ -354,8 +354,8 @@ export class ClassHost<Started extends Engine = Engine> {
   private block(ctx: DurableObjectState, callback: () => Promise<unknown>): Promise<unknown> {
     const { scope, isBuilt } = this.access;
     if (isBuilt && ClassHost.of(ctx) === undefined) {
-      const life = this.access.isClassCode ? this.access.life : undefined;
-      if (life !== undefined) return life.block(callback).finally(this.committed);
+      const gates = this.access.isClassCode ? this.access.gates : undefined;
+      if (gates !== undefined) return gates.block(callback).finally(this.committed);
       if (scope === null) return this.own.blockConcurrencyWhile(callback);
       const result = inSection(scope, callback);
       // The platform resets a plain object whose callback throws.
@@ -368,8 +368,8 @@ export class ClassHost<Started extends Engine = Engine> {
     if (this.engine.code.setupRuns === "once-per-version" && scope.changes !== "tables") return Promise.resolve();
     // An error fails the construction, and not this promise, which constructors rarely await.
     return new Promise((resolve) => {
-      const { life } = this.access;
-      if (life !== undefined) return void life.block(callback).then(resolve, () => undefined);
+      const { gates } = this.access;
+      if (gates !== undefined) return void gates.block(callback).then(resolve, () => undefined);
       scope.instance.callbacks.push(async () => resolve(await callback()));
     });
   }

@@ -11,7 +11,7 @@ import { callIdBytes, nameOfCall } from "../codec/call-codec.ts";
 import { type Claim, collectHeader } from "../codec/claim.ts";
 import { lifelineHeader, reconnect, unlessClosed, vanished } from "../codec/lifeline.ts";
 import { outsideRuns } from "../sandbox/late-code.ts";
-import type { Life } from "../wrapped/life.ts";
+import type { InstanceGates } from "../wrapped/instance-gates.ts";
 
 const lifelineTag = "durable-raft: lifeline";
 /** A caller that has not collected its socket by then has left. */
@@ -28,8 +28,8 @@ export class ClientEnds {
   }
 
   /** The caller gets the claim after the commit. */
-  offer(client: WebSocket, life: Life): Claim {
-    const [{ host, instance }, endWait] = [life, life.busy()];
+  offer(client: WebSocket, gates: InstanceGates): Claim {
+    const [{ host, instance }, endWait] = [gates, gates.busy()];
     const claim = { node: host.node, id: crypto.getRandomValues(new Uint8Array(callIdBytes)) };
     const take = (): WebSocket => {
       endWait();

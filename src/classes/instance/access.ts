@@ -25,8 +25,8 @@ import { noRows } from "./constructor-sql.ts";
 import { Draft } from "./draft.ts";
 import { schedulerRefusal } from "./foreign-schedulers.ts";
 import type { Instances } from "./instances.ts";
-import type { Life } from "../wrapped/life.ts";
-import { lifeOf } from "../sandbox/life-of.ts";
+import type { InstanceGates } from "../wrapped/instance-gates.ts";
+import { instanceGatesOf } from "../sandbox/instance-gates-of.ts";
 
 /**
  * Matches the statements by which `wrangler dev` stores the object's name through its context at each start (Miniflare
@@ -95,9 +95,9 @@ export class Access {
    * async context of an instance's code always names that instance here, if need be through `instanceContext`. So only code
    * around the node, such as a test, falls back to the instance that runs the calls.
    */
-  get life(): Life | undefined {
+  get gates(): InstanceGates | undefined {
     const own = presentRun()?.instance;
-    return lifeOf(own ?? this.scope?.instance ?? this.host.instances.writer);
+    return instanceGatesOf(own ?? this.scope?.instance ?? this.host.instances.writer);
   }
 
   /**
@@ -105,22 +105,22 @@ export class Access {
    * segment is then begun for it here.
    */
   inSegment<Result>(work: () => Result, keys?: readonly string[]): Result {
-    const { life } = this;
-    if (life === undefined) return work();
+    const { gates } = this;
+    if (gates === undefined) return work();
     try {
-      life.admit();
+      gates.admit();
     } catch (error) {
       this.host.refusedLate(error as Error, false);
       throw error;
     }
-    return life.inSegment(work, keys);
+    return gates.inSegment(work, keys);
   }
 
   /** Returns the scope of the present call, or throws an error. */
   present(what = "The storage"): Scope {
     const { scope, strays } = this;
     const state = presentState();
-    this.life?.requireAlive();
+    this.gates?.requireAlive();
     // Code of a failed call can resume during a later one, which has woken it. It must not get that call's scope.
     const isOfOtherCall = state === "failed" && this.isLingering && scope?.run.state === "valid";
     if (scope !== null && state !== "abandoned" && !isOfOtherCall) {

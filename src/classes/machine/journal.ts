@@ -5,7 +5,7 @@
  * begins when the response arrives, outside of any command. Its write can't stay in the leader's tables, which between
  * events must have only applied rows.
  *
- * So `Life` has each later segment run here, in a transaction that is undone. The segment first repeats the changes
+ * So `InstanceGates` has each later segment run here, in a transaction that is undone. The segment first repeats the changes
  * that are not applied yet, so that it sees them. Then it runs, and the journal keeps its own changes. The next command
  * begins with all that the journal has, and so takes it into the log. docs/internals/segments.md has the whole picture.
  */
@@ -27,7 +27,7 @@ import {
 } from "../tables/write-set-recorder.ts";
 import { requireContent, requireCopies } from "../tables/table-rules.ts";
 import { rehearseSnapshot } from "../transfer/snapshot-rehearsal.ts";
-import type { Life } from "../wrapped/life.ts";
+import type { InstanceGates } from "../wrapped/instance-gates.ts";
 import type { MethodsHost } from "./methods-host.ts";
 import { namesPartTable } from "./part-tables.ts";
 import { Run } from "./run.ts";
@@ -42,7 +42,7 @@ const crowded = { changes: 1000, bytes: 1_000_000 };
 
 export class Journal {
   /** That of the present instance. Null once that instance has ended. */
-  life: Life | null = null;
+  gates: InstanceGates | null = null;
   /** The latest time that a segment has seen. */
   timeMs = 0;
   /** How many later segments have written. */
@@ -99,10 +99,10 @@ export class Journal {
   }
 
   /** Call it before the constructor runs. */
-  attach(life: Life): void {
-    this.life = life;
-    life.instance.cleanups.add(() => {
-      this.life = null;
+  attach(gates: InstanceGates): void {
+    this.gates = gates;
+    gates.instance.cleanups.add(() => {
+      this.gates = null;
       this.truncate(0);
     });
   }
@@ -147,14 +147,14 @@ export class Journal {
    * instance, and never reach the log. Returns them.
    */
   drain(): readonly Change[] {
-    this.life?.lazy.end();
-    const [{ life, changes }, { object, recorder, runner }] = [this, this.host];
-    if (life === null || changes.length === 0) return [];
+    this.gates?.lazy.end();
+    const [{ gates, changes }, { object, recorder, runner }] = [this, this.host];
+    if (gates === null || changes.length === 0) return [];
     object.instances.isAhead = true;
     try {
       runner.attempt(() => this.repeatChecked(changes));
     } catch (error) {
-      life.drop(error);
+      gates.drop(error);
       if (isStorageFailure(error)) throw error;
       return [];
     }
@@ -164,8 +164,8 @@ export class Journal {
   }
 
   /** Gives each function a whole segment, with all its microtasks, until `next` returns none or the budget ends. */
-  async deliver(life: Life, next: () => (() => void) | undefined): Promise<void> {
-    const count = await this.host.runner.later(undone(this.segments(life, next)));
+  async deliver(gates: InstanceGates, next: () => (() => void) | undefined): Promise<void> {
+    const count = await this.host.runner.later(undone(this.segments(gates, next)));
     if (count > 0) this.budget?.end(count);
   }
 
@@ -183,7 +183,7 @@ export class Journal {
    *
    * @param keys if it only uses the key-value API, the keys that it reads
    */
-  use(life: Life, work: () => void, keys?: readonly string[]): void {
+  use(gates: InstanceGates, work: () => void, keys?: readonly string[]): void {
     const { runner, recorder } = this.host;
     const begunMs = Date.now();
     const isInCommand = recorder.isOpen;
@@ -191,7 +191,7 @@ export class Journal {
     try {
       runner.undone(() => {
         this.catchUp(keys);
-        const [run, { length }] = [this.runOf(life, work), recorder];
+        const [run, { length }] = [this.runOf(gates, work), recorder];
         run.now();
         this.keep(run, recorder.since(length));
       });
@@ -202,10 +202,10 @@ export class Journal {
   }
 
   /** Returns how many have run. */
-  private *segments(life: Life, next: () => (() => void) | undefined): Steps<number> {
+  private *segments(gates: InstanceGates, next: () => (() => void) | undefined): Steps<number> {
     const [{ recorder }, { budget }] = [this.host, this];
-    life.lazy.end();
-    if (life.isOver) return 0;
+    gates.lazy.end();
+    if (gates.isOver) return 0;
     recorder.begin();
     try {
       this.catchUp();
@@ -213,7 +213,7 @@ export class Journal {
       for (let count = 0; ; count += 1) {
         const wake = budget?.allows(count) === false ? undefined : next();
         if (wake === undefined) return count;
-        if (!(yield* this.segment(life, wake))) return count + 1;
+        if (!(yield* this.segment(gates, wake))) return count + 1;
       }
     } finally {
       recorder.end();
@@ -221,30 +221,30 @@ export class Journal {
   }
 
   /** Returns whether another segment may follow in the same transaction. */
-  private *segment(life: Life, wake: () => void): Steps<boolean> {
+  private *segment(gates: InstanceGates, wake: () => void): Steps<boolean> {
     const { recorder } = this.host;
-    const [run, { length }, gated] = [this.runOf(life, () => Promise.resolve(wake())), recorder, life.gated.length];
+    const [run, { length }, gated] = [this.runOf(gates, () => Promise.resolve(wake())), recorder, gates.gated.length];
     try {
       yield* run.steps([]);
       this.keep(run, recorder.since(length));
-      return !run.options.sql.hasDefined && !life.sections.awaitsSegment;
+      return !run.options.sql.hasDefined && !gates.sections.awaitsSegment;
     } catch (error) {
-      life.gated.splice(gated);
+      gates.gated.splice(gated);
       const aborted = run.commits?.aborted ?? null;
       if (aborted !== null && !isStorageFailure(error)) this.keep(run, aborted.changes, aborted.orphans);
-      life.fail(error);
+      gates.fail(error);
       return false;
     }
   }
 
-  private runOf(life: Life, run: () => unknown): Run {
+  private runOf(gates: InstanceGates, run: () => unknown): Run {
     const sql = Object.assign(new ClassSql(this.host, "rows"), { readsAhead: true });
     const { timeMs, seed } = this.host.object.circumstances();
     this.timeMs = Math.max(this.timeMs, timeMs);
-    const now = { timeMs: this.timeMs, seed, clusterMs: life.host.clusterMs() };
+    const now = { timeMs: this.timeMs, seed, clusterMs: gates.host.clusterMs() };
     const code = { run, isAsync: true };
     this.host.sql.forget();
-    return new Run(this.host, { code, instance: life.instance, sql, moment: now, clock: now, changes: "rows" });
+    return new Run(this.host, { code, instance: gates.instance, sql, moment: now, clock: now, changes: "rows" });
   }
 
   private keep(run: Run, changes: readonly Change[], orphans = run.options.sql.orphans): void {

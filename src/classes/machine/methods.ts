@@ -71,7 +71,7 @@ import { createsExisting } from "../tables/schema-checks.ts";
 import { readStatements } from "../../support/sql/statement.ts";
 import { finishErasure } from "./erasure.ts";
 import { Journal } from "./journal.ts";
-import { lifeOf } from "../sandbox/life-of.ts";
+import { instanceGatesOf } from "../sandbox/instance-gates-of.ts";
 
 interface Call {
   readonly method: string;
@@ -330,7 +330,7 @@ export class Methods {
     const command = changes === "rows" ? call.command : undefined;
     const run = new Run(this.host, { code, instance, moment, sql, changes, command, clock: command });
     const steps = this.encoded(call, run);
-    const life = lifeOf(instance);
+    const gates = instanceGatesOf(instance);
     let hasSucceeded = false;
     try {
       const result = yield* changes === "rows" ? this.writeOrAbort(call.method, run, steps) : this.withoutEffect(steps);
@@ -340,7 +340,7 @@ export class Methods {
       hasSucceeded = true;
       return result;
     } catch (error) {
-      if (life !== undefined) life.failure ??= { cause: error };
+      if (gates !== undefined) gates.failure ??= { cause: error };
       yield* this.failed(call, run, error);
       // The writes of the constructor are undone with a call that is refused.
       if (changes === "rows" && call.hasCaller && this.space.refusesError()) {
@@ -351,7 +351,7 @@ export class Methods {
       // After an error without writes the instance stays, or a rate limit in its fields would reset itself by refusing.
       hasSucceeded ||= changes === "nothing" && run.context.state === "valid";
       // The run of an instance that may wait can have taken in earlier segments, which are undone with it.
-      const isUndone = !hasSucceeded && (life !== undefined || (run.hasReturned && !run.hasOnlyThrown));
+      const isUndone = !hasSucceeded && (gates !== undefined || (run.hasReturned && !run.hasOnlyThrown));
       if (isUndone || sql.hasRefusedWrite || sql.hasLostCursor) this.host.object.instances.drop("undone", instance);
     }
   }
@@ -500,12 +500,12 @@ export class Methods {
     if (runner.canAwait && object.nextEvent !== undefined) yield* this.lock.take(object.nextEvent);
     this.isFirst &&= method === constructorName;
     if (changes !== "nothing") [this.counts.runs, object.instances.isAhead] = [this.counts.runs + 1, true];
-    const life = lifeOf(run.options.instance);
+    const gates = instanceGatesOf(run.options.instance);
     // Code can have resumed unseen since the command began.
-    if (life !== undefined && this.journal.drain().some(endsDefinitions)) run.options.sql.hasDefined = true;
+    if (gates !== undefined && this.journal.drain().some(endsDefinitions)) run.options.sql.hasDefined = true;
     const { bytes, length } = recorder;
     try {
-      life?.requireAlive();
+      gates?.requireAlive();
       const value = yield* run.steps(args);
       if (changes === "rows" && recorder.bytes - bytes > maxChangeBytes) throw new WroteTooMuch();
       if (run.options.sql.hasDefined) requireContent(this.host.capture.watch());
@@ -533,7 +533,7 @@ export class Methods {
 
   private reside(change: ResidenceChange, command: CommandContext): Residence {
     const { sql, recorder, partTables, parts, object } = this.host;
-    if (changeResidence(recorder.watch(sql), partTables, change, (this.journal.life?.calls.size ?? 0) > 0)) {
+    if (changeResidence(recorder.watch(sql), partTables, change, (this.journal.gates?.calls.size ?? 0) > 0)) {
       object.instances.drop("restore");
       this.restartParts(command);
     }

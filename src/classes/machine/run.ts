@@ -28,7 +28,7 @@ import type { MethodsHost } from "./methods-host.ts";
 import { RunTimers } from "../sandbox/run-timers.ts";
 import { dropSections, finishSections, refuseWaitingSections, startNested } from "../sandbox/sections.ts";
 import { UnawaitedWork } from "../sandbox/unawaited-work.ts";
-import { lifeOf } from "../sandbox/life-of.ts";
+import { instanceGatesOf } from "../sandbox/instance-gates-of.ts";
 
 export interface RunOptions {
   readonly code: Code;
@@ -180,8 +180,8 @@ export class Run {
     try {
       this.options.code.run();
       this.check(overflow, true);
-      const life = lifeOf(this.options.instance);
-      if (life?.sections.areWaiting === true) void life.lazy.rest();
+      const gates = instanceGatesOf(this.options.instance);
+      if (gates?.sections.areWaiting === true) void gates.lazy.rest();
     } finally {
       this.end();
     }
@@ -194,11 +194,11 @@ export class Run {
    */
   private resume(): void {
     const { instance, sql, command, moment } = this.options;
-    const life = lifeOf(instance);
+    const gates = instanceGatesOf(instance);
     if (this.host.object.isWrapped === true) sql.pragmas.takeOver(instance.pragmas);
-    if (life === undefined) return;
-    life.journal.timeMs = Math.max(life.journal.timeMs, moment.timeMs);
-    sql.resume(command === undefined || life.isBusy ? life.connection : null, (error) => life.refuse(error));
+    if (gates === undefined) return;
+    gates.journal.timeMs = Math.max(gates.journal.timeMs, moment.timeMs);
+    sql.resume(command === undefined || gates.isBusy ? gates.connection : null, (error) => gates.refuse(error));
   }
 
   /** Whether this is a method whose unawaited work can fail between two writes. It takes an async context to tell. */
@@ -272,10 +272,10 @@ export class Run {
    */
   private *transact(): Steps<void> {
     const [{ object, capture }, { sql, instance }, { commits }] = [this.host, this.options, this];
-    const life = lifeOf(instance);
-    if (life?.sections.areWaiting !== true) return;
+    const gates = instanceGatesOf(instance);
+    if (gates?.sections.areWaiting !== true) return;
     const begin = (): (() => void) => {
-      life.journal.budget?.charge(1);
+      gates.journal.budget?.charge(1);
       commits?.reached();
       const end = commits?.beginTransaction();
       return () => {
@@ -286,12 +286,12 @@ export class Run {
     const { promise, resolve } = Promise.withResolvers<void>();
     const lingering = object.linger?.(this.scope, promise) ?? promise;
     try {
-      yield* life.sections.steps({
+      yield* gates.sections.steps({
         begin,
         mark: () => capture.mark,
         beforeUndo: () => sql.cursors.readLasting(),
         resume: (wake) => {
-          sql.pragmas.isUncommitted = life.sections.isInTransaction;
+          sql.pragmas.isUncommitted = gates.sections.isInTransaction;
           return this.wake(wake);
         },
       });
@@ -340,11 +340,11 @@ export class Run {
       if (this.refusesDelays) this.unawaited.throwIfOpen();
       this.unawaited.throwIfRejected();
       if (recorder.overflow !== null && recorder.overflow !== overflowBefore) throw recorder.overflow;
-      const [{ sql }, life] = [this.options, lifeOf(this.options.instance)];
-      if (life !== undefined) {
-        if (life.failure !== null) throw life.failure.cause;
-        const connection = sql.suspend(life.isBusy);
-        life.connection = { ...connection, pragmas: isLazy ? connection.pragmas : null };
+      const [{ sql }, gates] = [this.options, instanceGatesOf(this.options.instance)];
+      if (gates !== undefined) {
+        if (gates.failure !== null) throw gates.failure.cause;
+        const connection = sql.suspend(gates.isBusy);
+        gates.connection = { ...connection, pragmas: isLazy ? connection.pragmas : null };
       }
       sql.finish();
       if (this.options.sql.hasRedefined) keepRedefinedTables(this.host);

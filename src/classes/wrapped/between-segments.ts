@@ -2,7 +2,7 @@
  * Runs the library's work for a wrapped class when no code of the class runs and no transaction is open.
  *
  * Each segment runs in a transaction that is undone afterwards. If the library proposed a command or started the next
- * segment from within one, its own writes would be undone too. So `Life` queues such work here, and it runs in a later
+ * segment from within one, its own writes would be undone too. So `InstanceGates` queues such work here, and it runs in a later
  * event.
  */
 

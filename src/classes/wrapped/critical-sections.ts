@@ -38,8 +38,8 @@ export interface SectionHost {
   resume(wake: () => void): Steps<void>;
 }
 
-/** See `Life`. */
-interface SectionLife {
+/** See `InstanceGates`. */
+interface SectionGates {
   refuse(error: Error): void;
   nextSegment(kind: "rest"): Promise<void>;
   ensureSegment(): void;
@@ -101,10 +101,10 @@ export class CriticalSections {
   private readonly open: Section[] = [];
   /** The sections that are not nested in another, and have not begun. */
   private readonly waiting: Section[] = [];
-  private readonly life: SectionLife;
+  private readonly gates: SectionGates;
 
-  constructor(life: SectionLife) {
-    this.life = life;
+  constructor(gates: SectionGates) {
+    this.gates = gates;
   }
 
   /** Whether a callback runs in a transaction, and so can't wait for another segment. */
@@ -160,13 +160,13 @@ export class CriticalSections {
     const [lock, innermost] = [new Lock(), this.open.at(-1)];
     lock.outer = this.presentLock;
     this.queueOf(innermost instanceof Transaction ? innermost : lock.outer).push(lock);
-    this.life.ensureSegment();
+    this.gates.ensureSegment();
     await lock.begun.promise;
     try {
       return await (presentLock?.run(lock, work) ?? work());
     } finally {
       lock.hasEnded = true;
-      this.life.ensureSegment();
+      this.gates.ensureSegment();
       await lock.closed.promise;
     }
   }
@@ -176,7 +176,7 @@ export class CriticalSections {
     for (let count = 0; this.areWaiting;) {
       if (count === maxInSegment && this.ready.length > 0 && this.transactions.length === 0) {
         this.awaitsSegment = true;
-        return void this.life.nextSegment("rest").then(() => (this.awaitsSegment = false));
+        return void this.gates.nextSegment("rest").then(() => (this.awaitsSegment = false));
       }
       const next = this.ready.shift();
       if (next !== undefined) count += 1;
@@ -196,7 +196,7 @@ export class CriticalSections {
     if (failed === undefined) return;
     const error = new Error(usedAfterRollback);
     // A callback that has thrown can leave work behind, as in `Promise.all`. The class expects no effect of that.
-    if (failed.ending !== "threw" || !this.open.includes(own as Transaction)) this.life.refuse(error);
+    if (failed.ending !== "threw" || !this.open.includes(own as Transaction)) this.gates.refuse(error);
     throw error;
   }
 

@@ -9,12 +9,12 @@
 
 import { type InContext, presentRun, runAs } from "../sandbox/late-code.ts";
 import { openIterator } from "../../support/sql/open-iterator.ts";
-import type { Life } from "./life.ts";
+import type { InstanceGates } from "./instance-gates.ts";
 
 /** @param ctx is shared by all instances, and finds their code by its async context */
-export function instanceContext(ctx: DurableObjectState, life: Life): DurableObjectState {
+export function instanceContext(ctx: DurableObjectState, gates: InstanceGates): DurableObjectState {
   const asOwner: InContext = (work) =>
-    presentRun() === undefined || life.isOver ? runAs(life.unknownRun, work) : work();
+    presentRun() === undefined || gates.isOver ? runAs(gates.unknownRun, work) : work();
   const { storage } = ctx;
   const list = (options?: SyncKvListOptions): Iterable<unknown> => {
     const entries = asOwner(() => storage.kv.list(options)[Symbol.iterator]());

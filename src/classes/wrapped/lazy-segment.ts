@@ -35,14 +35,14 @@ const maxQueued = 10_000;
 const maxRepeated = { own: 200_000, all: 1_000_000 };
 const remedy = "The code follows a wait that the library can't see. Put `await scheduler.wait(0)` after that wait.";
 
-/** See `Life`. */
-interface LazyLife {
+/** See `InstanceGates`. */
+interface LazyGates {
   readonly host: { isFree(): boolean; betweenSegments(work: () => void): void };
   readonly journal: {
     readonly length: number;
     readonly repeated: number;
     truncate(length: number): void;
-    use(life: LazyLife, work: () => void, keys?: readonly string[]): void;
+    use(gates: LazyGates, work: () => void, keys?: readonly string[]): void;
   };
   readonly gated: DeferredCall[];
   readonly isOver: boolean;
@@ -72,11 +72,11 @@ interface OpenSegment {
 }
 
 export class LazySegment {
-  private readonly life: LazyLife;
+  private readonly gates: LazyGates;
   private open: OpenSegment | null = null;
 
-  constructor(life: LazyLife) {
-    this.life = life;
+  constructor(gates: LazyGates) {
+    this.gates = gates;
   }
 
   private get isLong(): boolean {
@@ -85,7 +85,7 @@ export class LazySegment {
 
   /** Whether the segment is long, and no other event can come before it continues as a whole segment (`rest`). */
   get mayPause(): boolean {
-    return this.isLong && (this.open?.rest !== undefined || this.life.host.isFree());
+    return this.isLong && (this.open?.rest !== undefined || this.gates.host.isFree());
   }
 
   /** A queued write can't throw at its caller. So a segment that has met an error, and may expect more, queues none. */
@@ -105,9 +105,9 @@ export class LazySegment {
         [outcome.error, open.hasThrown] = [error, true];
       }
     });
-    if (this.life.connection?.pragmas?.isUncommitted === true) void Promise.resolve().then(() => this.mayHaveWaited());
+    if (this.gates.connection?.pragmas?.isUncommitted === true) void Promise.resolve().then(() => this.mayHaveWaited());
     if ("error" in outcome) throw outcome.error;
-    this.life.requireAlive();
+    this.gates.requireAlive();
     return outcome.value as Result;
   }
 
@@ -121,7 +121,7 @@ export class LazySegment {
   /** Resolves at the start of a whole segment that continues this one. */
   rest(): Promise<void> {
     this.open ??= this.begin();
-    this.open.rest ??= this.life.nextSegment("rest");
+    this.open.rest ??= this.gates.nextSegment("rest");
     return this.open.rest;
   }
 
@@ -135,13 +135,13 @@ export class LazySegment {
     if (this.open === null) return;
     if (this.open.queue.length > 0) this.transact(this.open, [], () => undefined);
     this.open = null;
-    this.life.connection &&= { ...this.life.connection, pragmas: null };
+    this.gates.connection &&= { ...this.gates.connection, pragmas: null };
   }
 
   /** Takes back the open segment, because no part of it may survive without the rest. */
   undo(): void {
     if (this.open === null) return;
-    const [{ journal, gated }, { kept }] = [this.life, this.open];
+    const [{ journal, gated }, { kept }] = [this.gates, this.open];
     journal.truncate(kept.changes);
     gated.splice(kept.gated === undefined ? 0 : gated.indexOf(kept.gated) + 1);
     this.open = null;
@@ -152,42 +152,42 @@ export class LazySegment {
    * losing it would delete rows.
    */
   private mayHaveWaited(): void {
-    const { life } = this;
-    const pragmas = life.connection?.pragmas ?? null;
-    life.connection &&= { ...life.connection, pragmas: pragmas && { ...pragmas, isUncommitted: false } };
+    const { gates } = this;
+    const pragmas = gates.connection?.pragmas ?? null;
+    gates.connection &&= { ...gates.connection, pragmas: pragmas && { ...pragmas, isUncommitted: false } };
   }
 
   private begin(): OpenSegment {
-    const { life } = this;
-    life.host.betweenSegments(() => {
+    const { gates } = this;
+    gates.host.betweenSegments(() => {
       this.end();
-      life.flush();
+      gates.flush();
     });
-    const before = { length: life.journal.length, repeated: life.journal.repeated };
+    const before = { length: gates.journal.length, repeated: gates.journal.repeated };
     return { kept: this.position(), before, repeated: 0, uses: 0, hasThrown: false, queue: [], hasQueuedSql: false };
   }
 
   private position(): OpenSegment["kept"] {
-    return { changes: this.life.journal.length, gated: this.life.gated.at(-1) };
+    return { changes: this.gates.journal.length, gated: this.gates.gated.at(-1) };
   }
 
   private transact(open: OpenSegment, keys: readonly string[] | undefined, work: () => void): void {
-    const { life } = this;
-    if (life.isOver) return;
+    const { gates } = this;
+    if (gates.isOver) return;
     const read = open.hasQueuedSql ? undefined : keys;
     open.hasQueuedSql = false;
-    if (read === undefined) open.repeated += life.journal.length - open.before.length;
+    if (read === undefined) open.repeated += gates.journal.length - open.before.length;
     try {
-      if (open.repeated > maxRepeated.own || life.journal.repeated - open.before.repeated > maxRepeated.all) {
+      if (open.repeated > maxRepeated.own || gates.journal.repeated - open.before.repeated > maxRepeated.all) {
         throw new RangeError(`A loop has too many reads between its writes. ${remedy}`);
       }
       const withQueue = (): void => {
         runQueued(open.queue);
         work();
       };
-      life.journal.use(life, withQueue, read);
+      gates.journal.use(gates, withQueue, read);
     } catch (error) {
-      life.fail(error);
+      gates.fail(error);
     }
   }
 }

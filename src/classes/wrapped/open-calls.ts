@@ -23,7 +23,7 @@ import { callIdBytes, encodeResult, nameOfCall } from "../codec/call-codec.ts";
 import { type Claim, interrupted, patienceHeader } from "../codec/claim.ts";
 import type { BodySource } from "../codec/body.ts";
 import { outsideRuns } from "../sandbox/late-code.ts";
-import type { Life } from "./life.ts";
+import type { InstanceGates } from "./instance-gates.ts";
 
 /**
  * How often the node checks its open calls, and that it still leads. An idle leader that is cut off would otherwise
@@ -50,7 +50,7 @@ export interface Handover {
 }
 
 interface OpenCall extends Handover {
-  readonly life: Life;
+  readonly gates: InstanceGates;
   /** Returns null if a caller has taken the body already. */
   readonly take: () => ReadableStream | null;
   readonly abandon?: () => void;
@@ -65,11 +65,11 @@ export class OpenCalls {
   private timer: ReturnType<typeof setInterval> | null = null;
 
   /** @param result resolves when the encoded result may leave */
-  offerResult(life: Life, result: (claim: Claim) => Promise<Uint8Array>, handover?: Handover): Claim {
-    const [claim, { cleanups }] = [newClaim(life), life.instance];
+  offerResult(gates: InstanceGates, result: (claim: Claim) => Promise<Uint8Array>, handover?: Handover): Claim {
+    const [claim, { cleanups }] = [newClaim(gates), gates.instance];
     const { promise, resolve } = Promise.withResolvers<Uint8Array>();
     const fail = (error: Error): void => end(encodeResult({ kind: "threw", error }, ""));
-    const reset = (): void => void life.interruption().then(fail);
+    const reset = (): void => void gates.interruption().then(fail);
     const end = (bytes: Uint8Array): void => {
       cleanups.delete(reset);
       // The result of an abandoned call has no use.
@@ -90,23 +90,23 @@ export class OpenCalls {
     const take = (): ReadableStream => new ReadableStream({ pull, cancel });
     // As in a plain object, the code goes on. Only the class keeps it in memory from here on.
     const abandon = (): void => fail(interrupted(new Error("Its caller has stopped asking for the result.")));
-    const call: OpenCall = { ...handover, life, take, abandon, checksLeft: unclaimedChecks, goesOn: true };
+    const call: OpenCall = { ...handover, gates, take, abandon, checksLeft: unclaimedChecks, goesOn: true };
     cleanups.add(reset);
     // An error here has ended the instance.
     result(claim).then(end, () => undefined);
     return this.add(claim, call);
   }
 
-  offerBody(life: Life, source: BodySource, handover?: Handover): Claim {
-    const claim = newClaim(life);
-    const body = new GatedBody(life, source, () => void (call.checksLeft === Infinity && this.remove(claim)));
+  offerBody(gates: InstanceGates, source: BodySource, handover?: Handover): Claim {
+    const claim = newClaim(gates);
+    const body = new GatedBody(gates, source, () => void (call.checksLeft === Infinity && this.remove(claim)));
     const take = (): ReadableStream | null => {
       if (call.checksLeft === Infinity) return null;
       call.checksLeft = Infinity;
       if (body.hasEnded) this.remove(claim);
       return body.stream;
     };
-    const call: OpenCall = { ...handover, life, take, abandon: () => body.cancel(), checksLeft: unclaimedChecks };
+    const call: OpenCall = { ...handover, gates, take, abandon: () => body.cancel(), checksLeft: unclaimedChecks };
     return this.add(claim, call);
   }
 
@@ -154,18 +154,18 @@ export class OpenCalls {
   }
 
   private check(): void {
-    const lives = new Set<Life>();
+    const allGates = new Set<InstanceGates>();
     for (const [name, call] of this.calls) {
-      lives.add(call.life);
+      allGates.add(call.gates);
       call.checksLeft -= 1;
       if (call.checksLeft < 0) this.drop(name);
     }
     // The output gate asks for a proof of leadership, and drops the instance without one.
-    for (const life of lives) life.hold({ make: () => undefined, refuse: () => undefined });
+    for (const gates of allGates) gates.hold({ make: () => undefined, refuse: () => undefined });
   }
 }
 
-export function newClaim({ host }: Life): Claim {
+export function newClaim({ host }: InstanceGates): Claim {
   return { node: host.node, id: crypto.getRandomValues(new Uint8Array(callIdBytes)) };
 }
 
@@ -173,23 +173,23 @@ export function newClaim({ host }: Life): Claim {
 class GatedBody {
   readonly stream: ReadableStream;
   hasEnded = false;
-  private readonly life: Life;
+  private readonly gates: InstanceGates;
   private readonly source: BodySource;
   private readonly onEnd: readonly (() => void)[];
   private controller: ReadableStreamDefaultController | undefined;
   private retainedBytes = 0;
   private resume = (): void => undefined;
-  private readonly reset = (): void => this.end(() => this.controller?.error(interrupted(this.life.failure?.cause)));
+  private readonly reset = (): void => this.end(() => this.controller?.error(interrupted(this.gates.failure?.cause)));
 
-  constructor(life: Life, source: BodySource, onEnd: () => void) {
-    this.life = life;
+  constructor(gates: InstanceGates, source: BodySource, onEnd: () => void) {
+    this.gates = gates;
     this.source = source;
-    this.onEnd = [onEnd, life.busy()];
+    this.onEnd = [onEnd, gates.busy()];
     this.stream = new ReadableStream(
       { start: (given) => void (this.controller = given), pull: () => this.resume(), cancel: () => this.cancel() },
       new ByteLengthQueuingStrategy({ highWaterMark: aheadBytes }),
     );
-    life.instance.cleanups.add(this.reset);
+    gates.instance.cleanups.add(this.reset);
     this.run().catch(this.reset);
   }
 
@@ -199,21 +199,21 @@ class GatedBody {
 
   private async run(): Promise<void> {
     const [pumped] = await Promise.allSettled([this.pump()]);
-    await this.life.committed();
+    await this.gates.committed();
     this.end(() => (pumped.status === "fulfilled" ? this.controller?.close() : this.controller?.error(pumped.reason)));
   }
 
   private async pump(): Promise<void> {
-    while (!this.hasEnded && !this.life.isOver) {
+    while (!this.hasEnded && !this.gates.isOver) {
       if (this.retainedBytes >= (this.controller?.desiredSize ?? 0)) {
         await new Promise<void>((resolve) => void (this.resume = resolve));
-        await this.life.nextSegment();
+        await this.gates.nextSegment();
         continue;
       }
       const chunk = await this.source.read();
       if (chunk === undefined) return;
       this.retainedBytes += chunk.length;
-      this.life.hold({ make: () => this.send(chunk), refuse: this.reset });
+      this.gates.hold({ make: () => this.send(chunk), refuse: this.reset });
     }
   }
 
@@ -225,10 +225,10 @@ class GatedBody {
   private end(how: () => void): void {
     if (this.hasEnded) return;
     this.hasEnded = true;
-    this.life.instance.cleanups.delete(this.reset);
+    this.gates.instance.cleanups.delete(this.reset);
     how();
     // This can run code of the class, which must not meet a transaction of the node.
-    this.life.host.betweenSegments(this.source.cancel);
+    this.gates.host.betweenSegments(this.source.cancel);
     for (const notify of this.onEnd) notify();
   }
 }

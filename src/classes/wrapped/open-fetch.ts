@@ -11,20 +11,20 @@ import { type BodySource, compressibleStream, sourceOf, untilEnd } from "../code
 import { encodingHeader } from "../codec/claim.ts";
 import { isEncoded } from "../codec/http.ts";
 import { type MethodRun, runAs } from "../sandbox/late-code.ts";
-import type { Life } from "./life.ts";
+import type { InstanceGates } from "./instance-gates.ts";
 import type { Handover } from "./open-calls.ts";
 
 export class OpenFetch {
   /** Whether the node has dropped the call, so that no caller will collect a body. */
   isDropped = false;
-  private readonly life: Life;
+  private readonly gates: InstanceGates;
   private readonly run: MethodRun;
   private readonly client = new AbortController();
   /** What the caller still waits for. */
   private awaited: "head" | "body" | null = "head";
 
-  constructor(life: Life, run: MethodRun) {
-    this.life = life;
+  constructor(gates: InstanceGates, run: MethodRun) {
+    this.gates = gates;
     this.run = run;
   }
 
@@ -60,7 +60,7 @@ export class OpenFetch {
   private left(part: "head" | "body"): void {
     if (this.awaited !== part) return;
     const abort = (): void => this.client.abort(new DOMException("The client has disconnected", "AbortError"));
-    runAs(this.run, () => void this.life.nextSegment().then(abort));
+    runAs(this.run, () => void this.gates.nextSegment().then(abort));
   }
 }
 

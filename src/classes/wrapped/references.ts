@@ -20,7 +20,7 @@ import { nameOfCall } from "../codec/call-codec.ts";
 import { type Claim, lostReference } from "../codec/claim.ts";
 import { callMember, gatedHandle } from "../sandbox/gated-calls.ts";
 import { outsideRuns, runAs } from "../sandbox/late-code.ts";
-import type { Life } from "./life.ts";
+import type { InstanceGates } from "./instance-gates.ts";
 import { newClaim } from "./open-calls.ts";
 
 type Stub = (() => Promise<unknown>) & Disposable & { dup(): Stub };
@@ -51,15 +51,15 @@ export class LentReferences {
   };
 
   /** Resolves in the segment in which the method starts. */
-  async begin(life: Life): Promise<void> {
+  async begin(gates: InstanceGates): Promise<void> {
     const late = new Error("The functions and targets of this call have not reached the leader, so it has not run.");
     const timer = outsideRuns(() => setTimeout(() => this.arrival.reject(late), unclaimedMs));
-    life.instance.cleanups.add(this.release);
+    gates.instance.cleanups.add(this.release);
     try {
       await this.arrival.promise;
     } finally {
       clearTimeout(timer);
-      await life.nextSegment("call");
+      await gates.nextSegment("call");
     }
   }
 
@@ -68,11 +68,11 @@ export class LentReferences {
   }
 
   /** Callbacks that the method has not awaited are still at the output gate, so the release queues behind them. */
-  end(life: Life): void {
+  end(gates: InstanceGates): void {
     const make = (): void => {
-      if (life.instance.cleanups.delete(this.release)) this.release();
+      if (gates.instance.cleanups.delete(this.release)) this.release();
     };
-    life.hold({ make, refuse: make });
+    gates.hold({ make, refuse: make });
   }
 
   private readonly release = (): void => {
@@ -84,7 +84,7 @@ export class LentReferences {
 }
 
 interface Kept {
-  readonly life: Life;
+  readonly gates: InstanceGates;
   readonly value: object;
   readonly lease: () => object;
 }
@@ -93,8 +93,8 @@ interface Kept {
 export class Returned {
   private readonly all = new Map<string, Kept>();
 
-  add(life: Life, value: object): Claim {
-    const [claim, { instance }, endWait] = [newClaim(life), life, life.busy()];
+  add(gates: InstanceGates, value: object): Claim {
+    const [claim, { instance }, endWait] = [newClaim(gates), gates, gates.busy()];
     const forget = (): boolean => {
       endWait();
       clearTimeout(timer);
@@ -106,8 +106,8 @@ export class Returned {
     };
     const release = (): void => {
       if (!forget()) return;
-      life.post(
-        () => void runAs({ state: "valid", instance }, dispose).catch((error: unknown) => life.host.warn(error)),
+      gates.post(
+        () => void runAs({ state: "valid", instance }, dispose).catch((error: unknown) => gates.host.warn(error)),
       );
     };
     const timer = outsideRuns(() => setTimeout(release, unclaimedMs));
@@ -117,7 +117,7 @@ export class Returned {
       return Object.assign(() => undefined, { [Symbol.dispose]: release });
     };
     instance.cleanups.add(forget);
-    this.all.set(nameOfCall(claim.id), { life, value, lease });
+    this.all.set(nameOfCall(claim.id), { gates, value, lease });
     return claim;
   }
 
@@ -127,9 +127,9 @@ export class Returned {
   }
 
   /** Takes the arguments of `memberMethod`. */
-  call(life: Life, [name, method, ...args]: readonly unknown[]): unknown {
+  call(gates: InstanceGates, [name, method, ...args]: readonly unknown[]): unknown {
     const kept = this.all.get(name as string);
-    if (kept?.life !== life) throw lostReference();
-    return callMember(life, kept.value, method === null ? [] : [method as string], args);
+    if (kept?.gates !== gates) throw lostReference();
+    return callMember(gates, kept.value, method === null ? [] : [method as string], args);
   }
 }

@@ -17,7 +17,7 @@ const methods = ["get", "list", "put", "delete", "getAlarm", "setAlarm", "delete
 export function transactionHandle(
   storage: GuardedStorage,
   transaction: OpenTransaction,
-  life: { requireAlive(): void },
+  gates: { requireAlive(): void },
 ): object {
   const closedError = (name: string): Error =>
     new Error(
@@ -31,7 +31,7 @@ export function transactionHandle(
     const paced = name === "getAlarm" ? oneMicrotaskLater : atPlatformPace;
     const call = (...args: unknown[]): unknown => {
       if (transaction.ending === null) return paced(method(...args));
-      life.requireAlive();
+      gates.requireAlive();
       const error = transaction.refusal ?? closedError(name);
       if (name === "delete") throw error;
       return Promise.reject(error);

@@ -54,24 +54,24 @@ import { bindingProxies } from "../base/binding-proxies.ts";
 import { ownDisposer } from "../sandbox/binding-values.ts";
 import { unlessUserStub } from "../sandbox/user-stubs.ts";
 import { type MethodRun, outsideRuns, presentRun } from "../sandbox/late-code.ts";
-import { Life, type LifeHost } from "./life.ts";
+import { InstanceGates, type GatesHost } from "./instance-gates.ts";
 import type { OpenCalls } from "./open-calls.ts";
 import { OpenFetch } from "./open-fetch.ts";
 import { LentReferences, type Returned } from "./references.ts";
-import { lifeOf } from "../sandbox/life-of.ts";
+import { instanceGatesOf } from "../sandbox/instance-gates-of.ts";
 
-export interface WaitingHost extends LifeHost {
+export interface WaitingHost extends GatesHost {
   readonly openCalls: OpenCalls;
   readonly returned: Returned;
   readonly isStoreClosed: boolean;
   /** Stores the result of a call in the present segment, under the id of its claim. */
   keep(claim: Claim, result: Uint8Array): void;
-  offerSocket(client: WebSocket, life: Life): Claim;
+  offerSocket(client: WebSocket, gates: InstanceGates): Claim;
   failed(method: string, error: unknown): void;
 }
 
 interface Event {
-  readonly life: Life;
+  readonly gates: InstanceGates;
   /** Whether only the body of its response is left to read. */
   isReading: boolean;
   fetch?: OpenFetch;
@@ -116,7 +116,7 @@ export class WaitingCode extends ClassCode {
     const run = (): Promise<void> => {
       const { instance } = this.access.present();
       // It attaches itself to the instance.
-      void new Life(instance, this.host);
+      void new InstanceGates(instance, this.host);
       instance.object = this.definition.construct();
       // The hook can also be a field.
       const refusal = hibernationError(instance.object);
@@ -153,14 +153,14 @@ export class WaitingCode extends ClassCode {
     isAsync: true,
     run: (retries, atMs) => {
       const { parts, clock, instance } = this.access.present();
-      const life = lifeOf(instance) as Life;
-      if (life.isAlarmOpen) return parts.schedules.putOffAlarm(retries as number, atMs as number, clock as Clock);
-      life.isAlarmOpen = true;
-      return this.event(alarmMethod, () => this.ring(life, retries as number, atMs as number)).run();
+      const gates = instanceGatesOf(instance) as InstanceGates;
+      if (gates.isAlarmOpen) return parts.schedules.putOffAlarm(retries as number, atMs as number, clock as Clock);
+      gates.isAlarmOpen = true;
+      return this.event(alarmMethod, () => this.ring(gates, retries as number, atMs as number)).run();
     },
   };
 
-  private async ring(life: Life, retryCount: number, scheduledTime: number): Promise<void> {
+  private async ring(gates: InstanceGates, retryCount: number, scheduledTime: number): Promise<void> {
     const { schedules } = this.access.present().parts;
     let hasSucceeded = false;
     let thrown: Thrown | undefined;
@@ -169,16 +169,16 @@ export class WaitingCode extends ClassCode {
     try {
       // If the constructor has just moved or deleted the alarm, workerd does not call the handler (2026-12).
       if (schedules.unhandledAlarmMs === null || awaitsStore) return;
-      life.instance.alarm = { retryCount, scheduledTime };
+      gates.instance.alarm = { retryCount, scheduledTime };
       await this.handle("alarm", { retryCount, isRetry: retryCount !== 0, scheduledTime });
-      hasSucceeded = life.endCall(presentRun()) === undefined;
+      hasSucceeded = gates.endCall(presentRun()) === undefined;
     } catch (error) {
       awaitsStore = isMaintenanceRefusal(error);
       thrown = new Thrown(error);
       throw error;
     } finally {
-      [life.instance.alarm, life.isAlarmOpen] = [null, false];
-      life.inSegment(() => {
+      [gates.instance.alarm, gates.isAlarmOpen] = [null, false];
+      gates.inSegment(() => {
         const clock = this.access.present().clock as Clock;
         if (awaitsStore) schedules.repeatAlarm(retryCount, scheduledTime, clock);
         else schedules.endAlarm(hasSucceeded, clock);
@@ -188,8 +188,8 @@ export class WaitingCode extends ClassCode {
   }
 
   private async fetch(event: Event, request: PackedRequest): Promise<unknown> {
-    const { life } = event;
-    const open = (event.fetch = new OpenFetch(life, presentRun() as MethodRun));
+    const { gates } = event;
+    const open = (event.fetch = new OpenFetch(gates, presentRun() as MethodRun));
     let response: unknown;
     try {
       response = await this.handle("fetch", unpackRequest(request, open.signal));
@@ -199,15 +199,15 @@ export class WaitingCode extends ClassCode {
       open.responded();
     }
     const { head, rest } = await reading(event, (late) => beginResponse(response, late));
-    life.requireAlive();
+    gates.requireAlive();
     const { webSocket } = response as Response;
-    if (webSocket) return new Thrown(asError({ ...this.host.offerSocket(webSocket, life), head }));
+    if (webSocket) return new Thrown(asError({ ...this.host.offerSocket(webSocket, gates), head }));
     if (rest === undefined) return head;
     if (open.isDropped) {
       rest.cancel();
       return new Thrown(interrupted());
     }
-    const claim = this.host.openCalls.offerBody(life, ...open.body(response as Response, rest));
+    const claim = this.host.openCalls.offerBody(gates, ...open.body(response as Response, rest));
     return new Thrown(asError({ ...claim, head }));
   }
 
@@ -220,12 +220,12 @@ export class WaitingCode extends ClassCode {
   }
 
   private async method(event: Event, name: string, given: readonly unknown[]): Promise<Encoded> {
-    const { life } = event;
+    const { gates } = event;
     let result: CallResult;
     let dispose: Disposable | undefined;
     try {
       const args = asPassed(given);
-      const value = await (name === memberMethod ? this.host.returned.call(life, args) : this.call(name, args));
+      const value = await (name === memberMethod ? this.host.returned.call(gates, args) : this.call(name, args));
       [result, dispose] = [{ kind: "returned", value: asPassed(value) }, ownDisposer(value)];
     } catch (error) {
       const attached: object[] = [];
@@ -237,37 +237,37 @@ export class WaitingCode extends ClassCode {
     const bytes = encodeResult(result, name, maxCollectedBytes, found);
     const { rest } = found;
     if (found.length === 0 && rest === undefined && dispose === undefined) return new Encoded(bytes);
-    const attachments = await reading(event, (late) => Promise.all(found.map((one) => this.pack(life, one, late))));
-    life.requireAlive();
-    const disposer = dispose && this.host.returned.add(life, dispose);
+    const attachments = await reading(event, (late) => Promise.all(found.map((one) => this.pack(gates, one, late))));
+    gates.requireAlive();
+    const disposer = dispose && this.host.returned.add(gates, dispose);
     return new Encoded(encodeResult(asResult({ bytes, attachments, rest, disposer }), name, maxCollectedBytes));
   }
 
   /** Its body travels as that of a response of `fetch` does. */
-  private async pack(life: Life, value: object, late: Promise<null>): Promise<PackedAttachment> {
+  private async pack(gates: InstanceGates, value: object, late: Promise<null>): Promise<PackedAttachment> {
     const description = describe(value);
     if (description.kind === "reference") {
-      life.requireAlive();
+      gates.requireAlive();
       const fields = typeof value !== "function" ? undefined : isTarget(value) ? [anyField] : Object.keys(value);
-      const kept = { claim: this.host.returned.add(life, value), fields, getters: gettersOf(value) };
+      const kept = { claim: this.host.returned.add(gates, value), fields, getters: gettersOf(value) };
       return { description: { ...description, kept }, body: null };
     }
-    const open = new OpenFetch(life, presentRun() as MethodRun);
+    const open = new OpenFetch(gates, presentRun() as MethodRun);
     const response = description.kind === "response" ? (value as Response) : new Response(streamIn(value));
     const { head, rest } = await beginResponse(response, late);
-    life.requireAlive();
-    const claim = rest && { ...this.host.openCalls.offerBody(life, ...open.body(response, rest)), head };
+    gates.requireAlive();
+    const claim = rest && { ...this.host.openCalls.offerBody(gates, ...open.body(response, rest)), head };
     return { description, body: head.body, length: head.length, claim };
   }
 
   private event(name: string, handler: Handler, newLoan?: () => LentReferences): Code {
     const run = (...args: readonly unknown[]): unknown => {
       const event: Event = {
-        life: lifeOf(this.access.present().instance) as Life,
+        gates: instanceGatesOf(this.access.present().instance) as InstanceGates,
         isReading: false,
         loan: newLoan?.(),
       };
-      if (event.life.calls.size >= maxOpenCalls && event.life.isShut && name !== alarmMethod) {
+      if (event.gates.calls.size >= maxOpenCalls && event.gates.isShut && name !== alarmMethod) {
         return new Thrown(new RangeError(`${areWaiting}, so this one has not run.`));
       }
       const outcomes: unknown[] = [];
@@ -288,10 +288,10 @@ export class WaitingCode extends ClassCode {
 
   /** Returns the result of a first segment that has not ended its event. */
   private goOn(event: Event, name: string, done: Promise<unknown>): unknown {
-    const { life, fetch } = event;
-    const { journal } = life;
+    const { gates, fetch } = event;
+    const { journal } = gates;
     const { writes } = journal;
-    const [run, endWait] = [presentRun(), life.busy()];
+    const [run, endWait] = [presentRun(), gates.busy()];
     void done.then(endWait);
     if (name === alarmMethod) {
       return void done.then((outcome) => outcome instanceof Thrown && this.host.failed(name, outcome.error));
@@ -299,24 +299,24 @@ export class WaitingCode extends ClassCode {
     const removed = (): void => {
       endWait();
       if (fetch !== undefined) fetch.isDropped = true;
-      life.calls.delete(run);
+      gates.calls.delete(run);
       event.share?.release();
     };
-    if (life.calls.size > maxOpenCalls) {
+    if (gates.calls.size > maxOpenCalls) {
       removed();
       return new Thrown(interrupted(new RangeError(`${areWaiting}, so its result is dropped.`)));
     }
     const result = async (claim: Claim): Promise<Uint8Array> => {
       const bytes = admitted(event, await done, name);
-      life.requireAlive();
+      gates.requireAlive();
       // With the result among the last writes, a caller that has lost this node learns that its call has ended.
       const hasWritten = journal.writes > writes || journal.isWriting;
-      if (hasWritten && event.share === undefined) life.inSegment(() => this.host.keep(claim, bytes));
-      await life.committed();
+      if (hasWritten && event.share === undefined) gates.inSegment(() => this.host.keep(claim, bytes));
+      await gates.committed();
       return bytes;
     };
     return new Thrown(
-      asError(this.host.openCalls.offerResult(life, result, { ...fetch?.head, removed, meet: event.loan?.receive })),
+      asError(this.host.openCalls.offerResult(gates, result, { ...fetch?.head, removed, meet: event.loan?.receive })),
     );
   }
 }
@@ -345,17 +345,17 @@ function admitted(event: Event, outcome: unknown, name: string): Uint8Array {
 
 /** Returns a value or a `Thrown`. */
 async function outcomeOf(event: Event, handler: Handler, args: readonly unknown[]): Promise<unknown> {
-  const [{ life }, run] = [event, presentRun()];
+  const [{ gates }, run] = [event, presentRun()];
   let outcome: unknown;
-  life.calls.add(run);
+  gates.calls.add(run);
   try {
-    if (event.loan !== undefined) await event.loan.begin(life);
-    else if (life.isShut) await life.nextSegment("call");
+    if (event.loan !== undefined) await event.loan.begin(gates);
+    else if (gates.isShut) await gates.nextSegment("call");
     outcome = await handler(event, ...args);
   } catch (error) {
     outcome = new Thrown(error);
   }
-  event.loan?.end(life);
-  const refusal = life.endCall(run);
+  event.loan?.end(gates);
+  const refusal = gates.endCall(run);
   return refusal === undefined ? outcome : new Thrown(refusal);
 }

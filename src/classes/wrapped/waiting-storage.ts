@@ -15,7 +15,7 @@ import { arrive } from "../sandbox/gates.ts";
 import { openIterator } from "../../support/sql/open-iterator.ts";
 import { ReadCursor } from "../../support/sql/read-cursor.ts";
 import { readStatements } from "../../support/sql/statement.ts";
-import type { Life } from "./life.ts";
+import type { InstanceGates } from "./instance-gates.ts";
 import { atPlatformPace } from "./platform-pace.ts";
 import { transactionHandle } from "./transaction-handle.ts";
 
@@ -28,8 +28,8 @@ const listedAtOnce = 64;
 /** @param storage works only within a segment */
 export function waitingStorage(storage: GuardedStorage, access: () => Access): GuardedStorage {
   const use = <Result>(work: () => Result, keys?: readonly string[]): Result => access().inSegment(work, keys);
-  /** Returns the instance's `Life` if the running code has resumed unseen, and otherwise undefined. */
-  const unseen = (): Life | undefined => (access().scope === null ? access().life : undefined);
+  /** Returns the instance's `InstanceGates` if the running code has resumed unseen, and otherwise undefined. */
+  const unseen = (): InstanceGates | undefined => (access().scope === null ? access().gates : undefined);
   const inSegments = (method: Method): Method => {
     return (...args) => use(() => method(...args));
   };
@@ -38,25 +38,26 @@ export function waitingStorage(storage: GuardedStorage, access: () => Access): G
   };
   const queued = (put: Method): Method => {
     return (...args) => {
-      const life = unseen();
-      if (life?.lazy.mayQueue !== true) return void use(() => put(...args), []);
-      life.admit();
+      const gates = unseen();
+      if (gates?.lazy.mayQueue !== true) return void use(() => put(...args), []);
+      gates.admit();
       const copies = structuredClone(args);
-      return life.lazy.queue("put", () => put(...copies));
+      return gates.lazy.queue("put", () => put(...copies));
     };
   };
   const promising = (method: Method): Method => {
     return (...args) => {
-      const [result, life] = [method(...args), unseen()];
-      return life?.lazy.mayPause === true ? life.lazy.rest().then(() => result) : atPlatformPace(result);
+      const [result, gates] = [method(...args), unseen()];
+      return gates?.lazy.mayPause === true ? gates.lazy.rest().then(() => result) : atPlatformPace(result);
     };
   };
   const exec = (text: string, ...bindings: SqlValue[]): Cursor => {
-    const life = unseen();
-    if (life?.lazy.mayQueue !== true || !isBlind(text, bindings)) return use(() => storage.sql.exec(text, ...bindings));
-    life.admit();
+    const gates = unseen();
+    if (gates?.lazy.mayQueue !== true || !isBlind(text, bindings))
+      return use(() => storage.sql.exec(text, ...bindings));
+    gates.admit();
     const copies = bindings.map(copyOf);
-    return queuedCursor(life, () => storage.sql.exec(text, ...copies));
+    return queuedCursor(gates, () => storage.sql.exec(text, ...copies));
   };
   const list = (options?: SyncKvListOptions): Iterable<unknown> => {
     const entries = use(() => storage.kv.list(options)[Symbol.iterator]());
@@ -68,7 +69,7 @@ export function waitingStorage(storage: GuardedStorage, access: () => Access): G
     });
   };
   const deleteAll = (): unknown => {
-    if (access().life?.sections.isInTransaction === true) refuseDeleteAll();
+    if (access().gates?.sections.isInTransaction === true) refuseDeleteAll();
     const result = use(() => storage.deleteAll?.());
     unseen()?.lazy.keepSoFar();
     return atPlatformPace(result);
@@ -76,8 +77,8 @@ export function waitingStorage(storage: GuardedStorage, access: () => Access): G
   // `sync` waits for the commit. So a class can await it before it uses a way to the outside that the library does not
   // gate.
   const sync = async (): Promise<void> => {
-    const { life } = access();
-    if (life?.sections.isInTransaction === false) await arrive(life, life.committed());
+    const { gates } = access();
+    if (gates?.sections.isInTransaction === false) await arrive(gates, gates.committed());
   };
   const promises = ["list", "getAlarm", "setAlarm", "deleteAlarm"];
   return {
@@ -101,16 +102,16 @@ export function waitingStorage(storage: GuardedStorage, access: () => Access): G
  * use of the storage.
  */
 async function transact({ sql }: GuardedStorage, access: Access, work: Method): Promise<unknown> {
-  const { life } = access;
-  if (life === undefined) return access.present();
-  life.admit();
-  if (access.scope === null) life.ensureSegment();
+  const { gates } = access;
+  if (gates === undefined) return access.present();
+  gates.admit();
+  if (access.scope === null) gates.ensureSegment();
   else access.present();
   const present = (): StorageScope => {
-    life.admit();
+    gates.admit();
     return access.storage();
   };
-  return await life.sections.transact((open) => work(transactionHandle(classStorage(sql, present), open, life)));
+  return await gates.sections.transact((open) => work(transactionHandle(classStorage(sql, present), open, gates)));
 }
 
 function wrapped(owner: object, names: readonly string[], wrap: (method: Method) => Method): object {
@@ -147,13 +148,13 @@ function copyOf(value: unknown): unknown {
 }
 
 /** The cursor has no rows. Any other question, such as `rowsWritten`, runs the queue. */
-function queuedCursor(life: Life, exec: () => Cursor): Cursor {
+function queuedCursor(gates: InstanceGates, exec: () => Cursor): Cursor {
   let cursor: Cursor | undefined;
-  life.lazy.queue("sql", () => void (cursor = exec()));
+  gates.lazy.queue("sql", () => void (cursor = exec()));
   return new Proxy(noRows as unknown as Cursor, {
     get: (known, name): unknown => {
       if (name in known) return Reflect.get(known, name);
-      const real = cursor ?? life.inSegment(() => cursor as Cursor);
+      const real = cursor ?? gates.inSegment(() => cursor as Cursor);
       const member: unknown = Reflect.get(real, name);
       return typeof member === "function" ? member.bind(real) : member;
     },

@@ -5,8 +5,8 @@ import { runInNewContext } from "node:vm";
 import { afterEach, beforeEach, describe, expect, test } from "vitest";
 import { type Replica, replicate } from "../../../src/index.ts";
 import { outsideRuns, presentRun } from "../../../src/classes/sandbox/late-code.ts";
-import { lifeOf } from "../../../src/classes/sandbox/life-of.ts";
-import type { Life } from "../../../src/classes/wrapped/life.ts";
+import { instanceGatesOf } from "../../../src/classes/sandbox/instance-gates-of.ts";
+import type { InstanceGates } from "../../../src/classes/wrapped/instance-gates.ts";
 import { Random } from "../../simulation/core/random.ts";
 import { Actor } from "../../simulation/system/timeline.ts";
 import { TraceHash } from "../../simulation/system/trace-hash.ts";
@@ -14,7 +14,7 @@ import { Application, nodes } from "./application.ts";
 
 let deployment: Application;
 let instances: number;
-let life: Life;
+let gates: InstanceGates;
 const locked: WeakRef<object>[] = [];
 /** How many steps of work have run at each virtual time. Code takes none, as on Cloudflare, so these have run without a pause. */
 let stepsAt: Map<number, number>;
@@ -57,7 +57,7 @@ class Shop {
   }
 
   poll(): Promise<string> {
-    life = lifeOf(presentRun()?.instance ?? null) as Life;
+    gates = instanceGatesOf(presentRun()?.instance ?? null) as InstanceGates;
     return new Promise((resolve) => this.polls.push(() => resolve("published")));
   }
 
@@ -215,11 +215,11 @@ describe("a call that waits for another one", () => {
     const caller = new Actor("leaving");
     timeline.after(0, caller, () => void (objects.get("a") as unknown as Replica<Shop>).poll());
     await timeline.run(timeline.nowMs + 1000, () => false);
-    expect([life.calls.size, life.isBusy]).toEqual([1, true]);
-    const { size } = life.instance.cleanups;
+    expect([gates.calls.size, gates.isBusy]).toEqual([1, true]);
+    const { size } = gates.instance.cleanups;
     caller.alive = false;
     await timeline.run(timeline.nowMs + 45_000, () => false);
-    expect([life.calls.size, life.isBusy, life.instance.cleanups.size]).toEqual([0, false, size - 1]);
+    expect([gates.calls.size, gates.isBusy, gates.instance.cleanups.size]).toEqual([0, false, size - 1]);
   });
 
   test.for([5000, 400_000])("keeps it for minutes while a caller with a timeout of %i ms waits", async (timeoutMs) => {
@@ -231,7 +231,7 @@ describe("a call that waits for another one", () => {
     const results = await call(async (stub) => {
       const first = stub.poll();
       await nap(100);
-      while (life.calls.size < 5000) life.calls.add({ state: "valid" });
+      while (gates.calls.size < 5000) gates.calls.add({ state: "valid" });
       return [await stub.poll().catch(String), await stub.publish(), await first];
     });
     expect(results).toEqual([expect.stringMatching(/interrupted.*5000 calls/), 2, "published"]);

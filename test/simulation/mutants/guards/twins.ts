@@ -6,9 +6,14 @@ const stories = ["random-stories", "newest date"] as const;
 const oldest = ["random-stories", "oldest"] as const;
 
 export const guards: Readonly<Record<string, Guard>> = {
-  "listener reaches the next instance": ["class-host", "life && instanceContext(ctx, life)", "life && ctx", ...stories],
+  "listener reaches the next instance": [
+    "class-host",
+    "gates && instanceContext(ctx, gates)",
+    "gates && ctx",
+    ...stories,
+  ],
   "deposed leader returns its result": [
-    "life",
+    "instance-gates",
     "make: () => resolve(), refuse }",
     "make: () => resolve(), refuse, isUpload: true }",
     ...stories,

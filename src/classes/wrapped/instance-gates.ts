@@ -28,16 +28,16 @@ interface SegmentJournal {
   readonly hasBatch: boolean;
   readonly isCrowded: boolean;
   readonly isWriting: boolean;
-  attach(life: Life): void;
+  attach(gates: InstanceGates): void;
   append(changes: readonly Change[]): void;
   truncate(length: number): void;
-  deliver(life: Life, next: () => (() => void) | undefined): Promise<void>;
+  deliver(gates: InstanceGates, next: () => (() => void) | undefined): Promise<void>;
   readonly budget: { charge(steps: number): void } | undefined;
   pause(): Promise<void> | undefined;
-  use(life: Life, work: () => void, keys?: readonly string[]): void;
+  use(gates: InstanceGates, work: () => void, keys?: readonly string[]): void;
 }
 
-export interface LifeHost {
+export interface GatesHost {
   readonly node: string;
   journal(): SegmentJournal;
   /** Returns the scope of the segment that is running, or null between segments. */
@@ -103,9 +103,9 @@ const passedBlock =
  * - An instance that loses a write which its code took for done must end, because its fields would describe other rows.
  *   Once `isOver` is true it stays true: both gates ignore new arrivals and calls, and `admit` throws.
  */
-export class Life implements Gates {
+export class InstanceGates implements Gates {
   readonly instance: Instance;
-  readonly host: LifeHost;
+  readonly host: GatesHost;
   readonly journal: SegmentJournal;
   /** Stands in for the run of code that has no async context, while it uses the instance's `ctx`. */
   readonly unknownRun: MethodRun;
@@ -141,7 +141,7 @@ export class Life implements Gates {
   private flushing: "soon" | "commit" | null = null;
   private lastProof: Promise<boolean> | undefined;
 
-  constructor(instance: Instance, host: LifeHost) {
+  constructor(instance: Instance, host: GatesHost) {
     this.instance = instance;
     this.host = host;
     this.unknownRun = { state: "valid", instance };
