@@ -200,7 +200,7 @@ export async function withMemoryFor<Value>(
 
 /** Unlike a body, an argument has already arrived. So it counts while it waits, and only so many can wait. */
 async function admit(memory: RequestMemory, bytes: number): Promise<void> {
-  const claim = { bytes, refused: () => Promise.reject(outOfMemory()) };
+  const demand = { bytes, refused: () => Promise.reject(outOfMemory()) };
   // A larger argument is refused before it becomes a command.
-  await withShare("arguments", claim, () => memory.reserve(bodyCopies * Math.min(bytes, maxJsonBytes)));
+  await withShare("arguments", demand, () => memory.reserve(bodyCopies * Math.min(bytes, maxJsonBytes)));
 }

@@ -401,7 +401,7 @@ export class Share {
 }
 
 /** The memory that a piece of work needs. */
-export interface Claim<Result> {
+export interface MemoryDemand<Result> {
   readonly bytes: number;
   readonly waitMs?: number;
   /** Runs in place of the work if the memory does not become free in time. */
@@ -415,7 +415,7 @@ export interface Claim<Result> {
 /** Takes a share, renews it while `work` runs, and releases it. The work may resize the share. */
 export async function withShare<Result>(
   use: MemoryUse,
-  { bytes, waitMs = 0, refused, owner, sleep, onRenewal }: Claim<NoInfer<Result>>,
+  { bytes, waitMs = 0, refused, owner, sleep, onRenewal }: MemoryDemand<NoInfer<Result>>,
   work: (share: Share) => Promise<Result>,
 ): Promise<Result> {
   const share = isolate.memory().share(use, owner).withinObject();

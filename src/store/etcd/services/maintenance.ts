@@ -133,8 +133,8 @@ export async function snapshot(call: Call, _: unknown, send: Send<Sent<typeof sn
       send(message).then(resolve, reject);
     });
   const refused = () => Promise.reject(outOfMemory());
-  const claim = { bytes: maxResponseBytes, waitMs: call.target.timeoutMs, refused, onRenewal };
-  await withShare("exports", claim, () => sendPages(call, sendInTime));
+  const demand = { bytes: maxResponseBytes, waitMs: call.target.timeoutMs, refused, onRenewal };
+  await withShare("exports", demand, () => sendPages(call, sendInTime));
 }
 
 async function sendPages(call: Call, send: Send<Sent<typeof snapshotResponse>>): Promise<void> {
