@@ -53,7 +53,7 @@ class Grown extends TestClass {
   }
 }
 
-/** The first call shares the transaction in which the leader has rehearsed the migration. */
+/** The first call shares the transaction in which the leader has made the dry run of the migration. */
 function create(history: History, first: readonly string[] = []) {
   const options = { version: history.length, isEmpty: true };
   const [leader, follower] = [new ClassNode(new Grown(history), options), new ClassNode(new Grown([]), options)];

@@ -36,7 +36,7 @@ import { notHere } from "../transfer/residence.ts";
 import { requireRestoreHold } from "../transfer/restore-hold.ts";
 import { requireLatest } from "../transfer/table-import.ts";
 import { valueStatements } from "../tables/stored-values.ts";
-import { rehearseSnapshot } from "../transfer/snapshot-rehearsal.ts";
+import { dryRunSnapshot } from "../transfer/snapshot-dry-run.ts";
 
 /** Each entry of the log names the version in one byte. */
 const maxVersion = 255;
@@ -242,7 +242,7 @@ export class ClassState {
     object.instances.isAhead = true;
     try {
       const progress = { from: 0, mayCondense: true, history: null };
-      const changes = yield* this.rehearsed(progress, () => this.replaceTables(redefinition, next, progress));
+      const changes = yield* this.withDryRun(progress, () => this.replaceTables(redefinition, next, progress));
       this.version = version;
       [this.hasLeftovers, this.isErased] = [false, false];
       this.write();
@@ -305,13 +305,13 @@ export class ClassState {
   }
 
   /** Takes the steps, undoes them, and repeats their changes as the other nodes will. */
-  private *rehearsed(progress: MigrationProgress, steps: () => Steps<readonly Change[]>): Steps<readonly Change[]> {
+  private *withDryRun(progress: MigrationProgress, steps: () => Steps<readonly Change[]>): Steps<readonly Change[]> {
     const [{ sql, capture, runner }, { length }] = [this.host, this.methods.deferred];
     try {
       const changes = yield* undone(steps());
       runner.attempt(() => {
         this.repeat(changes);
-        requireCopies(sql, capture, runner, rehearseSnapshot);
+        requireCopies(sql, capture, runner, dryRunSnapshot);
       });
       return changes;
     } catch (error) {
@@ -319,7 +319,7 @@ export class ClassState {
       // The history itself may fit into the log, or fail with an error that names the remedy.
       dropCalls(this.methods.deferred.splice(length));
       [progress.mayCondense, progress.history] = [false, null];
-      return yield* this.rehearsed(progress, steps);
+      return yield* this.withDryRun(progress, steps);
     }
   }
 
@@ -344,7 +344,7 @@ export class ClassState {
   private *prepare(to: number, next: NextEntry, isBlank: boolean): Steps<MigrationRecord | null> {
     const progress = { from: this.version, mayCondense: true, history: null };
     try {
-      const changes = yield* this.rehearsed(progress, () => this.change(to, next, isBlank, progress));
+      const changes = yield* this.withDryRun(progress, () => this.change(to, next, isBlank, progress));
       return { kind: "migration", version: to, changes };
     } catch (error) {
       if (isStorageFailure(error) || error instanceof MustAwait) throw error;

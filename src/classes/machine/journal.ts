@@ -26,7 +26,7 @@ import {
   WroteTooMuch,
 } from "../tables/write-set-recorder.ts";
 import { requireContent, requireCopies } from "../tables/table-rules.ts";
-import { rehearseSnapshot } from "../transfer/snapshot-rehearsal.ts";
+import { dryRunSnapshot } from "../transfer/snapshot-dry-run.ts";
 import type { InstanceGates } from "../wrapped/instance-gates.ts";
 import type { MethodsHost } from "./methods-host.ts";
 import { namesPartTable } from "./part-tables.ts";
@@ -67,7 +67,7 @@ export class Journal {
    * A command can undo its changes in order to apply them as a follower would. Code that resumes in between must still
    * see them, so they are here meanwhile. Null outside of the transaction of a batch.
    */
-  private rehearsed: readonly Change[] | null = null;
+  private dryRunChanges: readonly Change[] | null = null;
   /** What the segments since the last command have written. */
   private changes: Change[] = [];
   private bytes = 0;
@@ -118,12 +118,12 @@ export class Journal {
   }
 
   beginBatch(): void {
-    [this.batch, this.rehearsed, this.committedIndex] = [[], [], 0];
+    [this.batch, this.dryRunChanges, this.committedIndex] = [[], [], 0];
   }
 
   /** Call it when a command undoes changes that it will repeat, and with none when it does. Code can resume in between. */
-  rehearse(changes: readonly Change[]): void {
-    this.rehearsed &&= changes;
+  setDryRun(changes: readonly Change[]): void {
+    this.dryRunChanges &&= changes;
   }
 
   prepared(index: number, changes: readonly Change[]): void {
@@ -131,7 +131,7 @@ export class Journal {
   }
 
   endBatch(): void {
-    this.rehearsed = null;
+    this.dryRunChanges = null;
   }
 
   committed(index: number): void {
@@ -143,7 +143,7 @@ export class Journal {
   }
 
   /**
-   * Moves the waiting changes into the present record. That rehearses them, so changes that another node could not repeat end their
+   * Moves the waiting changes into the present record. That is their dry run, so changes that another node could not repeat end their
    * instance, and never reach the log. Returns them.
    */
   drain(): readonly Change[] {
@@ -261,7 +261,7 @@ export class Journal {
   }
 
   private catchUp(keys?: readonly string[]): void {
-    const ahead = this.rehearsed === null ? this.batch.map(({ changes }) => changes) : [this.rehearsed];
+    const ahead = this.dryRunChanges === null ? this.batch.map(({ changes }) => changes) : [this.dryRunChanges];
     for (const all of [...ahead, this.changes]) {
       const changes = visibleChanges(all, keys);
       this.repeated += changes.length;
@@ -279,7 +279,7 @@ export class Journal {
     this.unchecked.clear();
     if (changes.some(endsDefinitions)) {
       requireContent(capture.watch());
-      requireCopies(sql, capture, runner, rehearseSnapshot);
+      requireCopies(sql, capture, runner, dryRunSnapshot);
     }
     if (!this.methods.space.fits({ recordBytes: recorder.bytes + this.bytes })) throw new Error("The store is full.");
   }

@@ -5,7 +5,7 @@
  * the writes. It can't undo what the code has done to the instance's fields, so after undone writes it drops the
  * instance too, and the next call constructs another one.
  *
- * Some writes could succeed here and fail on a follower, which would stop that node. Such writes are rehearsed. The
+ * Some writes could succeed here and fail on a follower, which would stop that node. Such writes get a dry run. The
  * functions are generators, so that the same code works with and without `await` (`Steps`).
  */
 
@@ -51,7 +51,7 @@ import {
 import { decodeValue, encodeValue } from "../codec/values.ts";
 import { thrownText } from "../base/thrown-text.ts";
 import { requireContent, requireCopies } from "../tables/table-rules.ts";
-import { rehearseSnapshot } from "../transfer/snapshot-rehearsal.ts";
+import { dryRunSnapshot } from "../transfer/snapshot-dry-run.ts";
 import { nameMethod, storeName } from "../calls/ids.ts";
 import { indexMethod, storeEntry } from "../calls/id-index.ts";
 import { adoptAlarm, adoption, clearForMove } from "./adoption.ts";
@@ -432,7 +432,7 @@ export class Methods {
   }
 
   /**
-   * Runs code that may write, and has no effect if it throws. The writes are rehearsed if they can cause other changes,
+   * Runs code that may write, and has no effect if it throws. The writes get a dry run if they can cause other changes,
    * if a check can refuse them, if they change definitions, or if the log gets their statements in place of rows. So a
    * record that the other nodes could not repeat fails its call, and never reaches the log.
    */
@@ -444,11 +444,11 @@ export class Methods {
     const result = yield* undone(steps, () => {
       if (sql.hasDefined || sql.mayFailAgain || capture.statementRecords !== statementRecords) {
         records.push(recorder.since(length));
-        this.journal.rehearse([...recorder.since(length), ...(sql.hasDefined ? [changeOf(definedMark)] : [])]);
+        this.journal.setDryRun([...recorder.since(length), ...(sql.hasDefined ? [changeOf(definedMark)] : [])]);
       }
       return records.length > 0;
     });
-    this.journal.rehearse([]);
+    this.journal.setDryRun([]);
     const [changes] = records;
     if (changes !== undefined) this.repeat(sql, changes);
     return result;
@@ -463,17 +463,17 @@ export class Methods {
       .filter((name) => sql.orphans.has(name));
     refuseNewOrphans(countOrphans(this.host.sql, children), sql.orphans);
     if (changes.some(namesPartTable)) this.host.partTables.create();
-    runner.attempt(() => (sql.hasDefined ? this.rehearseDefinitions(changes) : capture.repeat(changes)));
+    runner.attempt(() => (sql.hasDefined ? this.dryRunDefinitions(changes) : capture.repeat(changes)));
     for (const change of changes) recorder.add(change);
     if (!sql.hasDefined) return;
     recorder.add(changeOf(definedMark));
     if (this.host.object.isWrapped !== true) markMigrated(recorder.watch(this.host.sql), capture.watch());
   }
 
-  private rehearseDefinitions(changes: readonly Change[]): void {
+  private dryRunDefinitions(changes: readonly Change[]): void {
     const { sql, capture, runner } = this.host;
     capture.repeatMigration(changes);
-    requireCopies(sql, capture, runner, rehearseSnapshot);
+    requireCopies(sql, capture, runner, dryRunSnapshot);
   }
 
   /** What can't be encoded counts as an error of the method, which then has no effect. */

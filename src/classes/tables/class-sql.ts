@@ -77,7 +77,7 @@ export interface ConnectionState {
  * carry the state of the connection from one segment to the next.
  *
  * The fields that are not readonly collect what has happened. The caller reads them afterwards to decide whether to
- * keep the changes, to rehearse them, or to run the code again.
+ * keep the changes, to give them a dry run, or to run the code again.
  *
  * - `changes` sets the limit. With `nothing`, every write is refused. With `rows`, only `mayDefine` allows
  *   definitions. With `tables`, the code is a migration and may change both.

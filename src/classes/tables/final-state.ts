@@ -2,7 +2,7 @@
  * Describes the tables of a class by the statements that create and fill them.
  *
  * A new object runs every migration that its class has ever had, and SQLite reads the whole schema again for each
- * `ALTER TABLE`. The leader would repeat that history in its rehearsal, and each node when it applies the entry. So
+ * `ALTER TABLE`. The leader would repeat that history in its dry run, and each node when it applies the entry. So
  * after a long history, the log gets only its outcome.
  */
 

@@ -1,5 +1,5 @@
 /**
- * Tells which tables the rehearsal of a migration can pass over.
+ * Finds the tables that the dry run of a migration can skip.
  *
  * The leader tries the library's triggers and a snapshot on a class's tables, because some definitions make them fail.
  * With many tables, that takes longer than the migration. Most tables have nothing that could fail.

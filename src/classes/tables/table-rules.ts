@@ -30,7 +30,7 @@ import {
 /**
  * The schemas that have passed a trial snapshot. All objects of a class have the same one, so an isolate tries it once.
  */
-const rehearsed = new BoundedMap<string, true>(100);
+const checkedSchemas = new BoundedMap<string, true>(100);
 /**
  * `ADD COLUMN` with a long default can make a row too large to copy. If the defaults of a table have at most this many
  * bytes, they fit into the margin that each row is given (`asLargeAsCopy`), and the rows need no check.
@@ -43,13 +43,13 @@ const checkedWord = /^(?:check|rowid|oid|_rowid_|current_\w+)$/;
 
 /**
  * Throws an error, which says what to change, if the class's tables could not be copied to other nodes. Call it after
- * the class has created or changed its tables. `rehearse` makes a trial snapshot, which is then undone.
+ * the class has created or changed its tables. `dryRun` makes a trial snapshot, which is then undone.
  */
 export function requireCopies(
   sql: Sql,
   capture: RowCapture,
   runner: Runner,
-  rehearse: (sql: Sql, schema: WatchedSchema) => void,
+  dryRun: (sql: Sql, schema: WatchedSchema) => void,
 ): void {
   const schema = capture.watch();
   for (const table of schema.tables) {
@@ -60,14 +60,14 @@ export function requireCopies(
   }
   for (const search of schema.entries.filter(isVirtual)) requireRowNumbers(sql, search);
   const definitions = schema.entries.map((entry) => entry.sql).join(";");
-  if (rehearsed.has(definitions)) return;
+  if (checkedSchemas.has(definitions)) return;
   for (const table of schema.tables) {
     refuseVaryingChecks(table);
     refuseRepeatedKeys(sql, table);
     refuseConvertedKeys(table, schema);
   }
   try {
-    runner.undone(() => rehearse(sql, schema));
+    runner.undone(() => dryRun(sql, schema));
   } catch (error) {
     if (isStorageFailure(error)) throw error;
     const remedy = String(error).includes("no such table")
@@ -75,7 +75,7 @@ export function requireCopies(
       : "";
     throw new Error(`The tables can't be copied to other nodes: ${String(error)}${remedy}`, { cause: error });
   }
-  rehearsed.set(definitions, true);
+  checkedSchemas.set(definitions, true);
 }
 
 /**

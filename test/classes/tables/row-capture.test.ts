@@ -973,7 +973,7 @@ test.each([
   expect(failureOf(...table, adding(column))).toBe("undefined");
 });
 
-/** More than a rehearsal copies, in the table that it copies first. */
+/** More than a dry run copies, in the table that it copies first. */
 const ballast = ["CREATE TABLE a (b)", `${series(4)} INSERT INTO a SELECT zeroblob(400000) FROM s`];
 
 test.each([

@@ -18,10 +18,10 @@ import { tablesToTry } from "../tables/ordinary-tables.ts";
 import type { WatchedSchema } from "../tables/watched-schema.ts";
 
 /** Of larger tables only the first rows are copied. */
-const rehearsedBytes = 1_000_000;
+const dryRunBytes = 1_000_000;
 
 /** Sends a real snapshot from this node to itself, and installs it. It ends with the first page that has rows. */
-export function rehearseSnapshot(sql: Sql, schema: WatchedSchema): void {
+export function dryRunSnapshot(sql: Sql, schema: WatchedSchema): void {
   const { tables, entries } = schema;
   // SQLite compiles triggers and foreign keys only with a statement that needs them.
   const compile = (): void => {
@@ -48,15 +48,15 @@ export function rehearseSnapshot(sql: Sql, schema: WatchedSchema): void {
     if (hasRows(sql, table.name)) continue;
     const cut = new TableCut(sql, table);
     cut.open();
-    cut.read(rehearsedBytes);
+    cut.read(dryRunBytes);
   }
   compile();
   store.beginStaging("", snapshot);
-  let page = store.readCut(rehearsedBytes);
+  let page = store.readCut(dryRunBytes);
   while (!page.done && decodePage(page.bytes).every(({ table }) => table === definitionsTable)) {
     store.stage(page, 0);
     store.advanceCut(0);
-    page = store.readCut(rehearsedBytes);
+    page = store.readCut(dryRunBytes);
   }
   store.stage({ bytes: page.bytes, done: true }, 0);
   store.closeCut();
