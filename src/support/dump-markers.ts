@@ -1,4 +1,4 @@
-/** The lines by which the reader of an SQL dump tells whether it is complete. */
+/** The lines by which the reader of an SQL dump detects whether it is complete. */
 
 export const dumpEnd = "COMMIT;\n";
 /** `sqlite3` reports the missing table, and exits with an error. A comment with the cause may follow. */

@@ -1,5 +1,5 @@
 /**
- * Tells a caller why the constructor of a class throws, whose nodes would otherwise merely seem unreachable.
+ * Reports to a caller why the constructor of a class throws, whose nodes would otherwise merely seem unreachable.
  *
  * If a constructor throws on every node, no node can start, and a call would search for a leader until its timeout. So
  * when a call of a class that has never responded in this isolate takes a second, the stub sends a request to each node

@@ -136,7 +136,7 @@ export function encodeWrite({ id, keptMs, ...call }: Sent<WriteCall>): Uint8Arra
     .finish();
 }
 
-/** Tells the object that time has passed. */
+/** Notifies the object that time has passed. */
 export function encodeTimer(): Uint8Array<ArrayBuffer> {
   return begin("timer").finish();
 }

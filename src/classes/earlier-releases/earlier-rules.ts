@@ -1,4 +1,4 @@
-/** Tells by the rules of a stored entry whether a leader of 0.2.0 can have written it. */
+/** Determines from the rules of a stored entry whether a leader of 0.2.0 can have written it. */
 
 /** A node's rules (`StateMachine.rules`) are the version of its class plus this number. 0.2.0 stored the version alone. */
 export const rulesBefore = 5;

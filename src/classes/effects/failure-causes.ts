@@ -1,4 +1,4 @@
-/** Tells an outage of an effect's receiver from its failure at this one effect. */
+/** Distinguishes an outage of an effect's receiver from its failure at this one effect. */
 
 import { thrownText } from "../base/thrown-text.ts";
 import type { FailureCause } from "./attempts.ts";

@@ -1,5 +1,5 @@
 /**
- * Tells the node that hosts sockets when its group has gone on without it.
+ * Notifies the node that hosts sockets when its group has gone on without it.
  *
  * The WebSockets of a class from `replicate()` end at its leader. If another node takes over, the class runs there, and
  * clients that stayed with the old node would never get another message.

@@ -1,5 +1,5 @@
 /**
- * Tells the methods of a class that callers can reach from those that its node needs.
+ * Distinguishes the methods of a class that callers can reach from those that its node needs.
  *
  * A class that extends `Replicated` is also the Durable Object of a Raft node. The platform delivers Raft's messages to
  * its `fetch`, so the class must not replace that, or the other handlers in `taken`. And a caller can send any name of

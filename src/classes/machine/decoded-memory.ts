@@ -11,7 +11,7 @@ import { isolate, memoryLimitBytes } from "../../support/memory/memory.ts";
 /** Decoded arguments that consist of small objects take up to this many times their encoded length. */
 const copies = 40;
 const freeLength = 4096;
-/** A batch that counts as this much runs without other large ones. */
+/** The largest reservation. It excludes other large batches. */
 const maxBytes = memoryLimitBytes / 4;
 const maxReservedMs = 10_000;
 

@@ -1,5 +1,5 @@
 /**
- * Tells from its text what a statement may reach through views, triggers and foreign keys, erring on the side of more.
+ * Infers from a statement's text what it may reach through views, triggers and foreign keys, erring on the side of more.
  *
  * One `DELETE` can run triggers, whose statements run further triggers and the "actions" of foreign keys, such as
  * `ON DELETE CASCADE`. During a migration, `RowCapture` watches only the tables that a statement may change, and must

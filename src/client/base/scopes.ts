@@ -1,5 +1,5 @@
 /**
- * Tells from which functions of transactions, and from the work of which locks, a call of the client comes.
+ * Finds the transactions and the locks within which a call of the client is made.
  *
  * That needs `AsyncLocalStorage`. Browsers and Workers without Node.js compatibility lack it, so a call has no scopes there.
  */

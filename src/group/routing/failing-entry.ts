@@ -1,4 +1,4 @@
-/** Tells the caller of a user's state machine that `apply` throws, which otherwise looks like an election or an outage. */
+/** Reports to the caller of a user's state machine that `apply` throws, which otherwise looks like an election or an outage. */
 
 import { commandFor } from "../base/group-name.ts";
 import { nameOf, type Target } from "../base/target.ts";

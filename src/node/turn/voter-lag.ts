@@ -1,4 +1,4 @@
-/** Tells a leader when a voter that is receiving its entries falls behind. */
+/** Notifies a leader when a voter that is receiving its entries falls behind. */
 
 import { isVoter } from "../../raft/configuration.ts";
 import type { Progress } from "../../raft/progress.ts";

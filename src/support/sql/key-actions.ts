@@ -1,4 +1,4 @@
-/** Tells from its text which tables a statement may write through triggers and foreign keys, erring on the side of more. */
+/** Infers from a statement's text which tables it may write through triggers and foreign keys, erring on the side of more. */
 
 import { bodyOf, replaces, type Statement, writtenPosition } from "./statement.ts";
 import type { SchemaEntry, TableShape } from "./table-shape.ts";

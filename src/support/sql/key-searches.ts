@@ -1,4 +1,4 @@
-/** Tells how SQLite searches the children of a parent row, and refuses the searches that no index could shorten. */
+/** Determines how SQLite searches the children of a parent row, and refuses the searches that no index could shorten. */
 
 import { type ForeignKey, foreignKeysOf, withKeyIndexes } from "./definitions.ts";
 import { childrenOf, type KeyedSchema } from "./key-actions.ts";

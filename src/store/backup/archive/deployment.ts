@@ -1,5 +1,5 @@
 /**
- * Tells the backups of this deployment from those of another one with the same bucket.
+ * Distinguishes the backups of this deployment from those of another one with the same bucket.
  *
  * Each backup records the deployment that made it. Another deployment can be a predecessor, which was lost or replaced
  * and whose backups this one should restore. Or it can be a "rival", such as a copy of the Worker that runs at the same

@@ -1,5 +1,5 @@
 /**
- * Tells the backups of a group from those of a lost group with the same name, as in a new deployment.
+ * Distinguishes the backups of a group from those of a lost group with the same name, as in a new deployment.
  *
  * Suppose that the bucket has a backup of `shop` up to revision 500, and a new deployment has written 600 revisions to
  * its own `shop`. Adding the changes 501 to 600 to that backup would produce a state that never existed. So before a

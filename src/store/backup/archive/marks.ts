@@ -1,5 +1,5 @@
 /**
- * Tells the nodes of a group about its backups and restores.
+ * Notifies the nodes of a group of its backups and restores.
  *
  * Marks are small values in a group's settings, which the leader replicates to all nodes. `savedRevision`, for example,
  * says how far the bucket has the group's changes, so that the nodes do not compact history that the next backup needs.

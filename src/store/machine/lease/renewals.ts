@@ -1,5 +1,5 @@
 /**
- * Tells the leases that clients renew from the TTLs of plain keys.
+ * Distinguishes the leases that clients renew from the TTLs of plain keys.
  *
  * A group must not become quiescent while a client has to renew a lease soon, because an outage would then count as
  * time that has passed, and could end the lease. The TTL of a plain key is not renewed, so it need not keep the group

@@ -16,9 +16,9 @@ export interface StoredPassword {
 /** The credential of a user that has authenticated. */
 export interface UserToken {
   readonly name: string;
-  /** Follows from the password. */
+  /** Derived from the password with PBKDF2. */
   readonly secret: string;
-  /** Follows from the name and the group's `tokenSalt`. Empty without one. */
+  /** Derived from the name and the group's `tokenSalt`. Empty without one. */
   readonly tag: string;
 }
 
