@@ -25,7 +25,7 @@ interface QueuedKey {
  * Whether the caller's place is admitted (`held`), and otherwise how many callers are ahead of it. `place` is null if
  * the caller was refused. `ahead` is null if the store could not be reached.
  */
-export type PlaceStatus =
+export type QueueStatus =
   | { readonly held: true; readonly place: QueuedKey }
   | { readonly held: false; readonly ahead: number | null; readonly place: QueuedKey | null };
 
