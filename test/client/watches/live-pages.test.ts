@@ -4,7 +4,7 @@ import { readFileSync } from "node:fs";
 import { runInNewContext } from "node:vm";
 import { expect, test } from "vitest";
 
-test.each(["docs/build/watches.md", "docs/examples/tickets/public/index.html"])(
+test.each(["docs/build/watches.md", "test/runtime/workers/shop/public/index.html"])(
   "the page of %s opens another stream only when the browser has given up",
   (file) => {
     const sources: Source[] = [];

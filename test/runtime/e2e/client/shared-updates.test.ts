@@ -9,7 +9,7 @@ import { projectPath } from "../../../harness/source-tree.ts";
 
 const folder = mkdtempSync(join(tmpdir(), "durable-raft-updates-"));
 const config = join(folder, "wrangler.toml");
-const settings = readFileSync(join(projectPath, "docs/examples/tickets/wrangler.toml"), "utf8")
+const settings = readFileSync(join(projectPath, "test/runtime/workers/shop/wrangler.toml"), "utf8")
   .replace("src/worker.ts", join(projectPath, "test/runtime/workers/updating-worker.ts"))
   .replace(/^\[assets\]\n.+/m, "");
 writeFileSync(config, settings);

@@ -1,4 +1,4 @@
-/** A ticket shop that never sells a seat twice. */
+/** A ticket shop that combines the calls of the client over a binding. */
 
 import { withMount } from "durable-raft";
 import { connect, watchResponse } from "durable-raft/client";

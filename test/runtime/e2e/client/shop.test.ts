@@ -1,4 +1,4 @@
-/** Tests the ticket shop of the examples, and with it the client over a binding. */
+/** Tests the client over a binding, through the shop in test/runtime/workers/shop/src/worker.ts. */
 
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
@@ -12,7 +12,7 @@ import { patience } from "../patience.ts";
 
 // With the timing for one machine, a rush on a busy machine would cause further elections.
 const cluster = await startCluster({
-  config: join(projectPath, "docs/examples/tickets/wrangler.toml"),
+  config: join(projectPath, "test/runtime/workers/shop/wrangler.toml"),
   vars: { RAFT_PROFILE: "world" },
 });
 afterEach(() => cluster.heal());
