@@ -57,14 +57,14 @@ test("the sidebar has each page once, under its own title, and the starting path
   ]);
 });
 
-test("the home page shows the README's first code above the starting paths", () => {
+test("the home page shows the README's sample of the client above the starting paths", () => {
   const home = homePageOf(
     "# Manual\n\n1. [go](a.md)\n",
     "",
-    "# Name\n\n```ts\nfirst($&);\n```\n\n```sh\nsecond\n```\n",
+    '# Name\n\n```sh\nother\n```\n\n```ts\nimport "durable-raft/client"; first($&);\n```\n',
   );
-  expect(home).toContain('---\n\n```ts\nfirst($&);\n```\n\n<div class="paths">');
-  expect(home).not.toContain("second");
+  expect(home).toContain('---\n\n```ts\nimport "durable-raft/client"; first($&);\n```\n\n<div class="paths">');
+  expect(home).not.toContain("other");
 });
 
 test("the search knows the section that defines each error code, each setting and each field of a setting", () => {

@@ -14,7 +14,7 @@ export interface Section {
 /** The first list or table of the index holds the paths on which a reader starts. */
 const startingPaths = /^(?:-|\d\.|\|) .*(?:\n.+)*/m;
 
-/** Puts the project's name, its description and the README's first code in place of the index's title, and marks the starting paths. */
+/** Puts the project's name, its description and the README's sample of the client in place of the index's title, and marks the starting paths. */
 export function homePageOf(index: string, description: string, readme: string): string {
   const hero = {
     name: "durable-raft",
@@ -26,7 +26,8 @@ export function homePageOf(index: string, description: string, readme: string): 
       { theme: "alt", text: "Open the laboratory", link: "/lab.html", target: "_self" },
     ],
   };
-  const code = /^```[^]*?^```$/m.exec(readme)?.[0];
+  // The index shows the README's class itself.
+  const code = readme.match(/^```[^]*?^```$/gm)?.find((block) => block.includes('"durable-raft/client"'));
   if (code === undefined) throw new Error("The README has no code for the home page.");
   const body = index.replace(/^# .*\n/, "").replace(startingPaths, '<div class="paths">\n\n$&\n\n</div>');
   return `---\nlayout: home\nhero: ${JSON.stringify(hero)}\n---\n\n${code}\n${body}`;
