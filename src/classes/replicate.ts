@@ -54,7 +54,7 @@ export abstract class Wrapped<Plain = unknown> extends DurableObject<unknown> {
     };
     this.#host = new ClassHost(ctx, env as object, definition, () => waitingEngine(this.#openCalls, this.#returned));
     this.#host.validationError = hibernationError(sample) ?? hibernationError(this);
-    // Only the async context tells the code of a dropped instance from that of the next one.
+    // Only the async context distinguishes the code of a dropped instance from that of the next one.
     if (asyncHooks === undefined) {
       this.#host.validationError = new Error(`replicate() needs Node.js compatibility. Set ${nodeCompatSetting}.`);
     }

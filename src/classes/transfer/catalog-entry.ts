@@ -73,7 +73,7 @@ export async function readBackupStatus(
 }
 
 /**
- * Tells an object its name, so that the catalog can list it. A name such as "user:1" can't be the name of a group, so
+ * Gives an object its name, so that the catalog can list it. A name such as "user:1" can't be the name of a group, so
  * the group has its hash instead, and a `Replicated` object that 0.9.0 or a restore has created can lack the name. So
  * after a call, each isolate checks once in the background whether the object has it, and otherwise sends it.
  */

@@ -2,7 +2,7 @@
  * Reads a table as pages, each with the rows from one key to another.
  *
  * Moves and exports send tables in this form. A page covers the keys after `after`, up to and including `upTo`, and
- * null stands for an end of the table. Its receiver replaces all rows of that range, so a page also tells which rows
+ * null stands for an end of the table. Its receiver replaces all rows of that range, so a page also shows which rows
  * are gone.
  */
 

@@ -1,7 +1,7 @@
 /**
  * Gives each instance of a wrapped class a `ctx` of its own.
  *
- * A node can construct a class from `replicate()` many times, and usually tells by the async context which instance the
+ * A node can construct a class from `replicate()` many times, and usually infers from the async context which instance the
  * running code belongs to. But the runtime calls some callbacks without one, such as the listeners of a signal. Only
  * the `ctx` that such code uses then shows its instance. As in an ordinary Durable Object, the `ctx` of an instance
  * that has ended no longer works.

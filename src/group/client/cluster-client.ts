@@ -117,7 +117,7 @@ export class ClusterClient {
     return (await this.existence(target)) === "present";
   }
 
-  /** The same, and tells a deleted group from one that was never used. @internal */
+  /** The same, and distinguishes a deleted group from one that was never used. @internal */
   async existence(target: Target): Promise<Existence> {
     return (await this.lookUp(target)).state;
   }
@@ -133,7 +133,7 @@ export class ClusterClient {
     return (await this.existence(target).catch(() => undefined)) === "unused";
   }
 
-  /** Like `existence`, with the kind of the group if a node tells it. @internal */
+  /** Like `existence`, with the kind of the group if a node reports it. @internal */
   async lookUp(target: Target): Promise<{ readonly state: Existence; readonly kind: GroupKind | null }> {
     const call = { ...statusCall(target, Math.min(target.timeoutMs, maxDiscoveryMs)), ifExists: true };
     const attempts = await this.nodes.callEach(target.members, call);

@@ -260,7 +260,7 @@ export class RetryLoop {
   }
 
   /**
-   * An addition to the message for a group without a leader. It names the silent nodes, which tells an election from a
+   * An addition to the message for a group without a leader. It names the silent nodes, which distinguishes an election from a
    * lost majority.
    */
   private silence(): string {

@@ -36,7 +36,7 @@ export interface RescueRequest {
   readonly step: "inspect" | "suspend" | "release";
 }
 
-/** What a node tells of itself even if it can't start. */
+/** What a node reports about itself even if it can't start. */
 export interface Inspection {
   readonly epoch: number;
   readonly generation: number;

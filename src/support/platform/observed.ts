@@ -118,7 +118,7 @@ export const callContext = {
 
 let isLastProber: (() => boolean) | undefined;
 
-/** Whether `callContext` tells this request from the last one that has asked. Null for the first request of an isolate. */
+/** Whether `callContext` distinguishes this request from the last one that has asked. Null for the first request of an isolate. */
 export function tellsCallersApart(): boolean | null {
   const isOther = isLastProber;
   isLastProber = callContext.remember();

@@ -5,7 +5,7 @@
  * as with the keys `msg:1`, `msg:2` and `user:1`. So the pass does the same for ever smaller ranges of keys around its
  * position, such as all that begin with `m`. It thus skips only rows that are younger than itself.
  *
- * Random keys arrive everywhere, and nothing tells them from old ones. So the pass also leaves a range when it has read
+ * Random keys arrive everywhere, and nothing distinguishes them from old ones. So the pass also leaves a range when it has read
  * more rows there than the whole table could explain. It then has compared only the first rows of that range.
  */
 

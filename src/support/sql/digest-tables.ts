@@ -52,7 +52,7 @@ export interface Shape {
   readonly details?: string;
   /**
    * Whether the sizes of texts are hashed too. JavaScript reads invalid UTF-8 as replacement characters, so only the
-   * size tells it from a longer text that really has those characters.
+   * size distinguishes it from a longer text that really has those characters.
    */
   readonly hasSizes?: true;
 }

@@ -1,5 +1,5 @@
 /**
- * Divides the SQL of a class into statements, and tells their kinds apart.
+ * Divides the SQL of a class into statements, and classifies them.
  *
  * The library must know what a user's SQL does before it runs: a read needs no replication, a write must be captured,
  * and a definition (`CREATE`, `ALTER`, `DROP`) follows stricter rules. This file decides that from the tokens, without

@@ -152,7 +152,7 @@ export function mentionOfRow(sql: Sql, table: string): string {
 /** For a trigger: the condition that an update changes this column. */
 export function differs(column: string): string {
   const [before, after] = [`OLD.${quoted(column)}`, `NEW.${quoted(column)}`];
-  // No comparison tells 0.0 from -0.0.
+  // No comparison distinguishes 0.0 from -0.0.
   const isZero = `typeof(${after}) = 'real' AND ${after} = 0`;
   return `(${before} IS NOT ${after} COLLATE BINARY OR typeof(${before}) <> typeof(${after}) OR ${isZero})`;
 }
