@@ -14,7 +14,7 @@ import { type Change, changeOf } from "./change.ts";
 import { statementsOf, type TableEdits } from "./row-edits.ts";
 import type { WatchedSchema, WatchedTable } from "./watched-schema.ts";
 
-/** Less than a row may have, because no trigger has checked the size of these rows (`asLargeAsCopy`). */
+/** Less than a row may have, because no trigger has checked the size of these rows (`asLargeAsSnapshotRow`). */
 const maxStateBytes = 1_500_000;
 /** What a value counts beside its length. */
 const bytesPerValue = 8;

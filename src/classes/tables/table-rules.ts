@@ -19,7 +19,7 @@ import { hasOwnRows, isSearch } from "./search-rows.ts";
 import { createsFromSelect, type Statement, tableAfter } from "../../support/sql/statement.ts";
 import type { Runner } from "../base/steps.ts";
 import {
-  asLargeAsCopy,
+  asLargeAsSnapshotRow,
   expressionsOf,
   refuseConvertedKeys,
   refuseShadowNames,
@@ -33,7 +33,7 @@ import {
 const checkedSchemas = new BoundedMap<string, true>(100);
 /**
  * `ADD COLUMN` with a long default can make a row too large to copy. If the defaults of a table have at most this many
- * bytes, they fit into the margin that each row is given (`asLargeAsCopy`), and the rows need no check.
+ * bytes, they fit into the margin that each row is given (`asLargeAsSnapshotRow`), and the rows need no check.
  */
 const shortDefaultsBytes = 500;
 /** Names whose meaning in an expression changes when the table gains or loses a column of that name. */
@@ -208,7 +208,7 @@ function refuseGrownRows(sql: Sql, table: WatchedTable): void {
   const select = "SELECT total(octet_length(dflt_value)) AS bytes FROM pragma_table_info(?)";
   if ((sql.exec<{ bytes: number }>(select, table.name).toArray()[0]?.bytes ?? 0) <= shortDefaultsBytes) return;
   try {
-    sql.exec(`SELECT max(length(${asLargeAsCopy(table)})) FROM ${quoted(table.name)}`).toArray();
+    sql.exec(`SELECT max(length(${asLargeAsSnapshotRow(table)})) FROM ${quoted(table.name)}`).toArray();
   } catch (error) {
     if (failureOf(error) !== "SQLITE_TOOBIG") throw error;
     throw new Error(

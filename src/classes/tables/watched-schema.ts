@@ -283,7 +283,7 @@ function noting(table: WatchedTable, converted: readonly ConvertedKey[]): readon
   const unsure = converted.map(({ column }) => `typeof(NEW.${quoted(column)}) IN ('integer', 'real')`);
   const moves = joined([...unique.map(differs), ...new Set(unsure)], "OR");
   const digits = joined(["''", ...looseColumns.map(differs)], "||");
-  const fits = `SELECT ${asLargeAsCopy(table, "NEW.")};`;
+  const fits = `SELECT ${asLargeAsSnapshotRow(table, "NEW.")};`;
   return [
     ...(hasHiddenConflicts ? [] : [on("BEFORE INSERT", inTheWay)]),
     on(
@@ -301,7 +301,7 @@ function noting(table: WatchedTable, converted: readonly ConvertedKey[]): readon
  * Snapshots and digests copy and sort rows, which makes them larger by their key and a few bytes. `zeroblob` allocates nothing, and
  * fails like such a copy, whatever limit the platform has.
  */
-export function asLargeAsCopy({ key, columns }: WatchedTable, row = ""): string {
+export function asLargeAsSnapshotRow({ key, columns }: WatchedTable, row = ""): string {
   const sizes = [...key, ...columns].map((column) => `ifnull(octet_length(${row}${quoted(column)}), 0)`);
   return `zeroblob(${joined(sizes, "+")} + ${rowMarginBytes})`;
 }

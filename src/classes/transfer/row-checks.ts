@@ -14,7 +14,7 @@ import { folded, tokensOf } from "../../support/sql/tokens.ts";
 import type { Sql } from "../../support/sql/sql.ts";
 import { failureOf } from "../base/replicated-class.ts";
 import { makesJson } from "../../support/sql/statement.ts";
-import { asLargeAsCopy, type WatchedTable } from "../tables/watched-schema.ts";
+import { asLargeAsSnapshotRow, type WatchedTable } from "../tables/watched-schema.ts";
 import { nullKey, orderedBy, orderOf, rangeOf, refuseNullKeys, typesOf } from "../../support/sql/key-ranges.ts";
 
 type Row = readonly Exact[];
@@ -130,7 +130,7 @@ export function requireKeys({ name, key }: WatchedTable, columns: readonly strin
 /** A plain object can store slightly larger rows than a snapshot can copy. */
 export function refuseLargeRows(sql: Sql, table: WatchedTable, { key, after, upTo }: Range): void {
   const { condition, values } = rangeOf(orderedBy(sql, table, key), after, upTo);
-  const select = `SELECT max(length(${asLargeAsCopy(table)})) FROM ${quoted(table.name)} ${condition}`;
+  const select = `SELECT max(length(${asLargeAsSnapshotRow(table)})) FROM ${quoted(table.name)} ${condition}`;
   try {
     sql.exec(select, ...values).toArray();
   } catch (error) {
@@ -141,8 +141,8 @@ export function refuseLargeRows(sql: Sql, table: WatchedTable, { key, after, upT
 /** Returns the end of an `INSERT` that skips each row with a conflict. It fails for any row that is too large, skipped or not. */
 export function tryingRows(table: WatchedTable): string {
   const column = listed(table.columns.slice(-1));
-  return ` ON CONFLICT DO UPDATE SET ${column} = ${column} WHERE length(${asLargeAsCopy(table, "excluded.")}) < 0
-    RETURNING length(${asLargeAsCopy(table)}) AS bytes`;
+  return ` ON CONFLICT DO UPDATE SET ${column} = ${column} WHERE length(${asLargeAsSnapshotRow(table, "excluded.")}) < 0
+    RETURNING length(${asLargeAsSnapshotRow(table)}) AS bytes`;
 }
 
 export function tooLarge({ name }: WatchedTable, cause: unknown): Error {

@@ -63,7 +63,7 @@ import { instanceGatesOf } from "../sandbox/instance-gates-of.ts";
 export interface WaitingHost extends GatesHost {
   readonly openCalls: OpenCalls;
   readonly returned: Returned;
-  readonly isStoreClosed: boolean;
+  readonly isInMaintenanceMode: boolean;
   /** Stores the result of a call in the present segment, under the id of its claim. */
   keep(claim: Claim, result: Uint8Array): void;
   offerSocket(client: WebSocket, gates: InstanceGates): Claim;
@@ -165,7 +165,7 @@ export class WaitingCode extends ClassCode {
     let hasSucceeded = false;
     let thrown: Thrown | undefined;
     // A handler can hide the store's refusal behind an error of its own, so the last attempt waits until the store is open.
-    let awaitsStore = this.host.isStoreClosed && retryCount >= alarmRetries;
+    let awaitsStore = this.host.isInMaintenanceMode && retryCount >= alarmRetries;
     try {
       // If the constructor has just moved or deleted the alarm, workerd does not call the handler (2026-12).
       if (schedules.unhandledAlarmMs === null || awaitsStore) return;

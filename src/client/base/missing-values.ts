@@ -80,7 +80,9 @@ export const tokenLimits = {
 } as const satisfies Readonly<Record<string, Narrowing>>;
 
 /** The options of a copy. Without its revision, it would write the present values over those that it should bring back. */
-export const copiedState: Readonly<Record<string, Narrowing>> = { revision: { without: "copy the present values" } };
+export const copiedRevisionOption: Readonly<Record<string, Narrowing>> = {
+  revision: { without: "copy the present values" },
+};
 
 /**
  * Like `Defined`, for the `prefix` of a list. It infers nothing, because a loop that takes its `cursor` from the result

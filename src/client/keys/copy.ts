@@ -8,7 +8,7 @@ import { bytesOf } from "../base/bytes.ts";
 import { RaftError, messageOf } from "../base/errors.ts";
 import { type CallOptions, jsonWith } from "../transport/http.ts";
 import { isObject, jsonText } from "../base/json.ts";
-import { copiedState, missingValueIn } from "../base/missing-values.ts";
+import { copiedRevisionOption, missingValueIn } from "../base/missing-values.ts";
 import type { Bytes, WriteOptions } from "../base/types.ts";
 
 /** One key, or all keys with a prefix. */
@@ -61,7 +61,7 @@ export async function copy(
   const known = ["existing", "onProgress", ...(path === "/copy" ? ["revision"] : []), ...writeOptions];
   const { existing, revision, onProgress, idempotencyKey, ...call } = checked(options, known);
   NestedCalls.refuseWrite(api.server);
-  refuse(missingValueIn(options, copiedState));
+  refuse(missingValueIn(options, copiedRevisionOption));
   const isPrefix = isObject(from) && bytesOf(from) === undefined;
   const name = isPrefix ? checked(from as { readonly prefix: Bytes }, ["prefix"]).prefix : from;
   const names = { [isPrefix ? "prefix" : "key"]: encoded(name), to: encoded(to), key_encoding: "base64" };

@@ -7,7 +7,7 @@
 
 import { type ApiName, apiNames, type NameRows, namesIn } from "../http/accepted.ts";
 import { readCopy, reservePage } from "../http/routes/copy.ts";
-import { copiedState, missingValueIn } from "../../client/base/missing-values.ts";
+import { copiedRevisionOption, missingValueIn } from "../../client/base/missing-values.ts";
 import { addSumFacts, findSumFacts, incrementsIn } from "../../client/base/sum-facts.ts";
 import { nextPage } from "../service/copy/copy.ts";
 import { ApiError, hasCode } from "../../group/base/errors.ts";
@@ -94,7 +94,7 @@ export async function copy(
   options: types.CopyOptions,
 ): Promise<types.CopyResult> {
   const fields = argumentFields(options, ["existing", "idempotency_key", ...(moves ? [] : ["revision"])]);
-  refuse(missingValueIn(Object(options) as object, copiedState));
+  refuse(missingValueIn(Object(options) as object, copiedRevisionOption));
   const once = idempotencyIn(fields, maxIdempotencyKeyLength - maxPageSuffixLength);
   const isPrefix = typeof from === "object" && bytesFrom(from) === undefined;
   const source = isPrefix

@@ -69,6 +69,7 @@ export class SyncState {
     return state;
   }
 
+  /** Whether the key's value begins with a byte order mark. */
   hasMark(name: string): boolean {
     const { shared, pending } = this.keys.get(name) ?? {};
     return shared?.hasMark ?? pending?.version?.hasMark ?? false;

@@ -21,6 +21,6 @@ export const guards: Readonly<Record<string, Guard>> = {
   "socket of the store stays": ["store/node", "isInMaintenance(this.env)", "false", file, "the store closes"],
   "late caller writes": ["closed-calls", "isClosed?.() !== true", "true", file, "refuses a caller"],
   "refusal uses up retries": [code, "isMaintenanceRefusal(error)", "false", file, "no retries"],
-  "last retry is used up": [code, "this.host.isStoreClosed", "false", file, "last retry"],
+  "last retry is used up": [code, "this.host.isInMaintenanceMode", "false", file, "last retry"],
   "move leaves effects": [notices, "object.isClosed?.() === true", "false", backups, "pending effects"],
 };
