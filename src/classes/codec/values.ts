@@ -233,8 +233,9 @@ class ValueEncoder {
         else this.object(value, depth);
         return;
       case "function":
-        if (this.attachments?.takes?.(value) !== true)
+        if (this.attachments?.takes?.(value) !== true) {
           throw this.refusal(bindingProxies.has(value) ? value : "a function");
+        }
         this.object(value, depth);
         return;
       case "symbol":

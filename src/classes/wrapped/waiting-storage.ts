@@ -53,8 +53,9 @@ export function waitingStorage(storage: GuardedStorage, access: () => Access): G
   };
   const exec = (text: string, ...bindings: SqlValue[]): Cursor => {
     const gates = unseen();
-    if (gates?.lazy.mayQueue !== true || !isBlind(text, bindings))
+    if (gates?.lazy.mayQueue !== true || !isBlind(text, bindings)) {
       return use(() => storage.sql.exec(text, ...bindings));
+    }
     gates.admit();
     const copies = bindings.map(copyOf);
     return queuedCursor(gates, () => storage.sql.exec(text, ...copies));
