@@ -289,11 +289,17 @@ export function putCommand(key: string, value: string, idempotencyKey: string | 
   return encodeCommand({ body, idempotency });
 }
 
+/** A look can meet the end of an instance that the test has caused, as when a follower applies a command later. */
+function unlessReset(error: unknown): null {
+  if (Reflect.get(Object(error) as object, "durableObjectReset") === true) return null;
+  throw error;
+}
+
 /** Polls until there is a result. */
 export async function eventually<Found>(what: string, look: () => Promise<Found | null>): Promise<Found> {
   const giveUpMs = Date.now() + patienceMs;
   while (Date.now() < giveUpMs) {
-    const found = await look();
+    const found = await look().catch(unlessReset);
     if (found !== null) return found;
     await scheduler.wait(25);
   }
