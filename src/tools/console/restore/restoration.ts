@@ -27,7 +27,7 @@ export function targetsOf(session: Session): Remembered<{ readonly id: string }>
   return new Remembered(session, "restores");
 }
 
-/** The group's count of an unfinished restore can't tell who has written a key. */
+/** The group's count of an unfinished restore includes the writes of other clients. */
 export function describeWritten(written: number): string {
   const keys = `${plural(written, "key")} ${written === 1 ? "was" : "were"}`;
   return `${keys} written since it began, by it or by other clients.`;
