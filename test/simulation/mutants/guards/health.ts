@@ -1,4 +1,4 @@
-/** The rules by which health finds a node that is cut off, each with the test that needs it. */
+/** The rules by which health finds a node that is cut off or a group that fails, each with the test that needs it. */
 
 import type { Guard } from "../guard-mutants.ts";
 
@@ -11,6 +11,13 @@ export const guards: Readonly<Record<string, Guard>> = {
     "",
     scenes,
     "reports node_cut_off",
+  ],
+  "old check ends a newer fault": [
+    "health-registry",
+    "if (known.reports !== reports) return;",
+    "",
+    "health-registry",
+    "later report",
   ],
   "later look": [peers, "await pause(pauseMs);", "break;", scenes, "while its group wakes"],
   "leader that steps down": [

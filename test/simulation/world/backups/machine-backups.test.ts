@@ -249,6 +249,36 @@ test("each write that is acknowledged during a restore is in the backup before i
   });
 });
 
+test.each(seeds({ share: 4, all: 40 }))(
+  "a deploy that cures a group while a restore saves it loses no acknowledged write (seed %i)",
+  (seed) => {
+    const books = new Books(nodeClassOf(picky), { seed });
+    return inScene(books, async () => {
+      await books.write("first", "own");
+      await books.trigger();
+      await troubles["can't start"]!(books);
+      books.r2.fake.delayMs = (method, key) => (method === "put" && key.includes("before_restore") ? 20_000 : 0);
+      const restoring = books.begin(books.caller(), async ({ env: { RAFT_NODE: BOOK, ...vars } }) => {
+        const request = new Request("http://localhost/v1/objects/BOOK/restore?name=own", { method: "POST" });
+        return await (await createApp().fetch(request, { ...vars, BOOK } as unknown as Env)).json<Body>();
+      });
+      await books.pass(new Random(seed, "deploy").below(20_000));
+      books.deploy(plain);
+      const paying = books.begin(books.caller(), (caller) =>
+        caller.propose("paid").then(
+          () => ["paid"],
+          () => [],
+        ),
+      );
+      const [{ saved }, acknowledged] = await books.finish(Promise.all([restoring, paying]));
+      books.r2.fake.delayMs = () => 0;
+      const after = await books.texts();
+      if (saved) await books.restore(`name=own&backup=${saved.id}`);
+      expect([...(await books.texts()), ...after]).toEqual(expect.arrayContaining(["poison", ...acknowledged]));
+    });
+  },
+);
+
 test("old backups expire, and a deleted group keeps its own", () => {
   const books = new Books(plain, { vars: { RAFT_BACKUP_PLAN: { classes: ["BOOK"], keepDays: 2 } } });
   return inScene(books, async () => {
