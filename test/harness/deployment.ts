@@ -8,6 +8,7 @@ import { firstVariables } from "../../src/tools/local/first-variables.ts";
 import type { MemberSpecification } from "../../src/node/protocol/calls.ts";
 import { isObject } from "../../src/support/json/json.ts";
 import { projectPath } from "../../src/tools/bundles/project-path.ts";
+import { newProjectVariables } from "./new-project.ts";
 
 export { projectPath };
 export { generateMembers } from "../../src/tools/local/stored-members.ts";
@@ -21,7 +22,7 @@ export interface Deployment {
   readonly members: readonly MemberSpecification[];
   /** `[vars]`, as the Worker's environment contains them, but without `API_TOKEN`: tests and benchmarks send none. */
   readonly listedVariables: Readonly<Record<string, unknown>>;
-  /** The same after `npm run configure`, which are the variables of a new project. */
+  /** The same after `npm run configure`, and with an age for the history: the variables of a new project. */
   readonly variables: Readonly<Record<string, unknown>>;
   /** `API_TOKEN`, if `[vars]` has it. */
   readonly token: string | undefined;
@@ -46,7 +47,8 @@ export function readDeployment(): Deployment {
     throw new Error("wrangler.toml must have a name and a compatibility_date");
   }
   const members = readMembers({ RAFT_MEMBERS: listedVariables["RAFT_MEMBERS"] });
-  const variables = { ...listedVariables, ...firstVariables(listedVariables) };
+  const { RAFT_HISTORY } = newProjectVariables;
+  const variables = { ...listedVariables, ...firstVariables(listedVariables), RAFT_HISTORY };
   return { name, compatibilityDate, compatibilityFlags, listedVariables, variables, members, token };
 }
 

@@ -24,7 +24,7 @@ export interface TestClusterOptions {
   /**
    * The Wrangler configuration or `cloudflare.config.ts` of the Worker to run. Default: the one in the current folder.
    * With null, or if the project has no configuration, the cluster runs only the store, with the variables of a new
-   * project.
+   * project, except that its history has no age.
    */
   readonly config?: string | null;
   /**

@@ -4,7 +4,7 @@ import { readFileSync } from "node:fs";
 import { parse } from "smol-toml";
 import { expect, test } from "vitest";
 import { addFirstVariables, deploymentPath, readDeployment } from "../../harness/deployment.ts";
-import { jurisdictions, presets, variablesFor } from "../../../src/tools/config/defaults.ts";
+import { existingHistory, jurisdictions, presets, variablesFor } from "../../../src/tools/config/defaults.ts";
 import { calmTiming, withCalmTiming } from "../../../src/tools/local/calm-timing.ts";
 import { readTiming } from "../../../src/support/settings/timing.ts";
 
@@ -12,8 +12,11 @@ const shipped = readFileSync(deploymentPath, "utf8");
 const ofNewProject = variablesFor({ layout: presets.europe });
 const variablesIn = (text: string): unknown => structuredClone(parse(text)["vars"]);
 
-test("after `npm run configure`, wrangler.toml has the variables of a new project, as the harnesses do", () => {
-  expect(variablesIn(addFirstVariables(shipped).text)).toEqual(ofNewProject);
+test("after `npm run configure`, wrangler.toml has the variables of a new project, but no age that would delete an updated clone's history", () => {
+  expect(variablesIn(addFirstVariables(shipped).text)).toEqual({ ...ofNewProject, RAFT_HISTORY: existingHistory });
+});
+
+test("the harnesses have the variables of a new project", () => {
   expect(readDeployment().variables).toEqual(ofNewProject);
 });
 
