@@ -10,7 +10,7 @@
  * `await`, so each place lapses by itself.
  */
 
-import { maxAttemptMs } from "../../node/protocol/calls.ts";
+import { largeAnswerBytes, maxAttemptMs } from "../../node/protocol/calls.ts";
 import { maxOpenRequests } from "../../support/memory/memory.ts";
 
 /** A call that waits, or that has an attempt open. */
@@ -129,7 +129,7 @@ export class LeaderQueue {
   }
 
   /** Records an attempt that the leader has answered. */
-  served(place: QueuedCall): void {
+  served(place: QueuedCall, answerBytes: number): void {
     const nowMs = Date.now();
     const tookMs = nowMs - place.sentMs;
     const crowd = Math.max(this.open.size, place.crowd);
@@ -141,7 +141,9 @@ export class LeaderQueue {
     this.quickestMs = Math.min(this.quickestMs, tookMs);
     // So few calls build no queue, so it is that of many isolates. Even a few calls of each would outlast an attempt.
     const held = crowd < callsOfRequest ? 1 : crowd;
-    if (isCrowded && this.limit >= firstLimit && tookMs > this.quickestMs + queuedMs) this.hold(held);
+    // On a long route, a large call is that much slower without any queue.
+    const hasQueued = tookMs > this.quickestMs + queuedMs && place.bytes + answerBytes < largeAnswerBytes;
+    if (isCrowded && this.limit >= firstLimit && hasQueued) this.hold(held);
     if (tookMs < this.lateMs) {
       this.judgedMs = Math.max(this.judgedMs, place.sentMs);
       this.cuts = 0;

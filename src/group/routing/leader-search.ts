@@ -75,7 +75,7 @@ export async function askLeader(
   const search = new LeaderSearch(loop, attempt);
   try {
     const { body, position } = await loop.run(search);
-    search.served();
+    search.served(body.length);
     target.writes?.answered(target.group, position.generation);
     return { body, position, ambiguous: loop.state.ambiguous };
   } finally {
@@ -188,8 +188,8 @@ export class LeaderSearch implements Route<Answer> {
     return afterLeaderAttempt(kind, state, result, remainingMs);
   }
 
-  served(): void {
-    this.queued?.queue.served(this.queued.place);
+  served(answerBytes: number): void {
+    this.queued?.queue.served(this.queued.place, answerBytes);
   }
 
   leaveQueue(): void {
