@@ -8,6 +8,7 @@ import {
   type Conditions,
   type Figure,
   homeOfLeader,
+  type Measured,
   quantile,
   repeat,
   served,
@@ -161,30 +162,45 @@ function playRegions(layout: Layout): typeof playSeed {
     });
 }
 
-/** The figures for callers next to the leader, and for callers in all places. A failed write counts as an endless one. */
+/** For the slowest write of an event. `p90Ms` is what release 0.10.0 has in 100 events. Hardly any event exceeds `ceilingMs`. */
+type Bounds = readonly [medianMs: number, p90Ms: number, ceilingMs: number];
+
+interface Failover extends Figure {
+  readonly bounds: Bounds;
+  /** Returns the outcome of each event. */
+  play(conditions: Conditions): Promise<Outcome[]>;
+}
+
+/** The figures for callers next to the leader, and for callers in all places. One failed write makes them endless. */
 function failover(
   name: string,
   event: Event,
-  bounds: Partial<Record<"near" | "far", readonly [worstMs: number, medianMs: number]>>,
+  byCallers: Partial<Record<"near" | "far", Bounds>>,
   playOne = playSeed,
-): Figure[] {
-  return Object.entries(bounds).map(([callers, targets]) => ({
-    name: `failover, ${name}, ${callers} callers: worst, median`,
-    unit: "ms",
-    targets,
-    measure: async (conditions) => {
-      const runs = await repeat(events * conditions.scale, (seed) =>
-        playOne(conditions, event, callers === "near", seed),
-      );
-      const longestMs = runs.map((run) => (run.failures > 0 ? Number.POSITIVE_INFINITY : run.longestMs));
-      const sumOf = (count: "writes" | "failures"): number => runs.reduce((sum, run) => sum + run[count], 0);
-      return {
-        values: [Math.max(...longestMs), quantile(longestMs, 0.5)],
-        detail: `the slowest write in each of ${runs.length} events; ${sumOf("failures")} of ${sumOf("writes")} failed`,
-        trace: longestMs.map((ms, seed) => `seed ${seed}: ${ms.toFixed(0)} ms`),
-      };
-    },
-  }));
+): Failover[] {
+  return Object.entries(byCallers).map(([callers, bounds]) => {
+    const playAll = (conditions: Conditions): Promise<Outcome[]> =>
+      repeat(events * conditions.scale, (seed) => playOne(conditions, event, callers === "near", seed));
+    return {
+      name: `failover, ${name}, ${callers} callers: median, p90`,
+      unit: "ms",
+      targets: [bounds[0]],
+      bounds,
+      play: playAll,
+      measure: async (conditions) => summarize(await playAll(conditions)),
+    };
+  });
+}
+
+function summarize(runs: readonly Outcome[]): Measured {
+  const longestMs = runs.map((run) => run.longestMs);
+  const sumOf = (count: "writes" | "failures"): number => runs.reduce((sum, run) => sum + run[count], 0);
+  const [failures, worstMs] = [sumOf("failures"), Math.max(...longestMs).toFixed(0)];
+  return {
+    values: [0.5, 0.9].map((share) => (failures > 0 ? Number.POSITIVE_INFINITY : quantile(longestMs, share))),
+    detail: `the slowest write in each of ${runs.length} events, at worst ${worstMs} ms; ${failures} of ${sumOf("writes")} failed`,
+    trace: longestMs.map((ms, seed) => `seed ${seed}: ${ms.toFixed(0)} ms`),
+  };
 }
 
 const threeVoters = playRegions(presets.europe);
@@ -193,15 +209,30 @@ const sevenVoters = playRegions({ regions: [...presets.world.regions, "apac-ne",
 const [down, hangs] = [lossOfRegion("dark"), lossOfRegion("hanging")];
 
 /** In the order of the manual's table. */
-export const figures: readonly Figure[] = [
-  ...failover("a deploy", deploy, { near: [670, 345], far: [1360, 690] }),
-  ...failover("the leader restarts twice", twoRestarts, { near: [525, 365], far: [1150, 720] }),
-  ...failover("the leader is down", down, { near: [1425, 795], far: [1445, 1060] }),
-  ...failover("the leader hangs", hangs, { near: [2100, 1490], far: [2630, 1805] }),
-  ...failover("five voters, a deploy", deploy, { near: [2000, 1070], far: [2590, 1320] }, fiveVoters),
-  ...failover("five voters, the leader restarts", restart, { near: [1960, 995], far: [2330, 1375] }, fiveVoters),
-  ...failover("five voters, the leader is down", down, { near: [2215, 1520], far: [2165, 1690] }, fiveVoters),
-  ...failover("five voters, the leader hangs", hangs, { near: [2500, 1900], far: [2530, 2080] }, fiveVoters),
-  ...failover("three voters in turn, the leader hangs", hangs, { near: [2000, 1500] }, threeVoters),
-  ...failover("seven voters, the leader hangs", hangs, { near: [3000, 2200] }, sevenVoters),
+export const figures: readonly Failover[] = [
+  ...failover("a deploy", deploy, { near: [345, 420, 670], far: [690, 895, 1360] }),
+  ...failover("the leader restarts twice", twoRestarts, { near: [365, 434, 525], far: [720, 891, 1150] }),
+  ...failover("the leader is down", down, { near: [795, 886, 1425], far: [1060, 1313, 1445] }),
+  ...failover("the leader hangs", hangs, { near: [1490, 1555, 2100], far: [1805, 1967, 2630] }),
+  ...failover("five voters, a deploy", deploy, { near: [1070, 1597, 2000], far: [1320, 1766, 2590] }, fiveVoters),
+  ...failover(
+    "five voters, the leader restarts",
+    restart,
+    { near: [995, 1615, 1960], far: [1375, 1769, 2330] },
+    fiveVoters,
+  ),
+  ...failover(
+    "five voters, the leader is down",
+    down,
+    { near: [1520, 1759, 2215], far: [1690, 1908, 2165] },
+    fiveVoters,
+  ),
+  ...failover(
+    "five voters, the leader hangs",
+    hangs,
+    { near: [1900, 2024, 2500], far: [2080, 2192, 2530] },
+    fiveVoters,
+  ),
+  ...failover("three voters in turn, the leader hangs", hangs, { near: [1500, 1735, 2000] }, threeVoters),
+  ...failover("seven voters, the leader hangs", hangs, { near: [2200, 2352, 3000] }, sevenVoters),
 ];
