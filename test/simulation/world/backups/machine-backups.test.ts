@@ -260,7 +260,7 @@ test.each(seeds({ share: 4, all: 40 }))(
       books.r2.fake.delayMs = (method, key) => (method === "put" && key.includes("before_restore") ? 20_000 : 0);
       const restoring = books.begin(books.caller(), async ({ env: { RAFT_NODE: BOOK, ...vars } }) => {
         const request = new Request("http://localhost/v1/objects/BOOK/restore?name=own", { method: "POST" });
-        return await (await createApp().fetch(request, { ...vars, BOOK } as unknown as Env)).json<Body>();
+        return await (await createApp().fetch(request, { ...vars, BOOK })).json<Body>();
       });
       await books.pass(new Random(seed, "deploy").below(20_000));
       books.deploy(plain);
