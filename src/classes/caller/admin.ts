@@ -34,8 +34,8 @@ export interface ObjectAdmin extends CommonAdmin {
    * Replaces the data with that of an export, and migrates it if it is of an earlier version. It creates a deleted
    * object again. A restore that fails has changed nothing, unless its error is `ambiguous`.
    *
-   * The source is read up to four times, and is reopened if it breaks after the first reading. While a restore of several
-   * steps is running, effects that other objects send to this one get an error as their result. After a restore into
+   * The source is read up to four times, and is reopened if it breaks after the first reading. While a restore refuses
+   * calls, the effects of other objects are retried, but those for a wrapped class get an error. After a restore into
    * another object, new schedules can reuse the ids of schedules that ran before the export. So if you store the id of
    * a schedule, delete it when its method runs.
    */

@@ -226,7 +226,7 @@ export function keyRefusalIn(result: CallResult): KeyRefusal | undefined {
   return (result.error as { readonly keyRefusal?: KeyRefusal }).keyRefusal;
 }
 
-/** Marks the error of an object that runs no method until its code is corrected. */
+/** Marks the error of an object that runs no method until its code is corrected, or its restore has ended. */
 export function asNeedingDeploy(error: Error): Error {
   return Object.assign(error, { needsDeploy: true });
 }

@@ -16,7 +16,7 @@ import { holdEndsMs } from "../effects/schedules.ts";
 import { valuesTable } from "../tables/stored-values.ts";
 import type { SchemaEntry } from "../../support/sql/table-shape.ts";
 import { hasCountedSteps } from "./copy-steps.ts";
-import { isPausedForRestore } from "./restore-hold.ts";
+import { heldText, isPausedForRestore } from "./restore-hold.ts";
 
 /** Precedes and follows the pages of each attempt to move. */
 export interface MoveCheck {
@@ -130,9 +130,7 @@ export function checkMove(sql: Sql, { source, step, tables }: MoveCheck): void {
 /** Throws an error if a move or a restore could replace what a call has written to these tables. */
 export function refuseMovingTables(sql: Sql, changed: readonly { readonly name: string }[], now: Clock): void {
   if (changed.length === 0 || now.clusterMs >= holdEndsMs(sql)) return;
-  if (isPausedForRestore(sql, now)) {
-    throw new Error("This object is being restored, so it takes no writes. Call again later.");
-  }
+  if (isPausedForRestore(sql, now)) throw new Error(heldText);
   const found = changed.find(({ name }) => readMark(sql, `moving ${name}`) !== undefined);
   if (found === undefined) return;
   throw new Error(`The table ${found.name} is being moved here. Call again when moveTables() has succeeded.`);

@@ -21,6 +21,8 @@ export const restoreHoldMs = 60_000;
 /** The mark of the pause of writes. Its name begins with that of the schedules' pause, so one deletion ends both. */
 const mark = `${holdMark} for a restore`;
 
+export const heldText = "This object is being restored, so it takes no writes. Call again later.";
+
 export function changeHold(sql: Sql, { hold }: HoldStep, now: Clock): void {
   if (hold === "end") return deleteMarks(sql, holdMark);
   if (hold === "renew") requireRestoreHold(sql, now);
