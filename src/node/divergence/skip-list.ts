@@ -50,7 +50,10 @@ export class SkipList {
     else this.waiting.set(peer, failure.index);
   }
 
-  /** A peer of 0.10.0 waits for a verdict on a command that has failed here too, and gets it as a skip. */
+  /**
+   * A peer of 0.10.0 waits for a verdict on a command that has failed here too, and gets it as a skip. That skip is not
+   * decided, because a rolled back node that has passed the command would take itself for one that has applied it.
+   */
   forPeer(peer: NodeId, isSuspended: boolean): readonly Skip[] {
     // A header has a limit. The log has the verdicts that are left out.
     const skips = this.host
@@ -58,7 +61,7 @@ export class SkipList {
       .filter(({ verdict }, at, { length }) => verdict === undefined || at >= length - maxPastSkips);
     const index = this.waiting.get(peer) ?? 0;
     const term = isSuspended ? undefined : this.host.tally()?.termOfFailed(index);
-    return term === undefined ? skips : [...skips, { index, term, isDecided: true, verdict: index }];
+    return term === undefined ? skips : [...skips, { index, term, isDecided: false, verdict: index }];
   }
 
   /** Returns null if this skip changes nothing. */

@@ -222,6 +222,60 @@ test.each(seeds({ share: 6, all: 100 }))(
   },
 );
 
+test("a rolled back node is not rebuilt when a slower one reaches a command that has failed on both", () =>
+  inScene(new Scene(1, faulty), async (scene) => {
+    const former = previous.wrapping(throwing);
+    await propose(scene, "a");
+    const [slow = "", quick = ""] = followers(scene);
+    scene.deploy(former, [slow]);
+    scene.stop(slow);
+    await expect(propose(scene, "bad")).rejects.toMatchObject(failed);
+    await scene.pass(1000);
+    scene.deploy(former, [quick]);
+    scene.heal();
+    await expectEverywhere(scene, "a");
+    expect(logged(scene, "divergence")).toEqual([]);
+  }));
+
+test.each([
+  ["0.10.0", previous.wrapping(journal)],
+  ["this release", mended],
+])("a node of %s is rebuilt if it has applied a command that throws on a node of each release", (_, lenient) =>
+  inScene(new Scene(1, faulty, {}, true), async (scene) => {
+    await propose(scene, "a");
+    const [earlier = "", odd = ""] = followers(scene);
+    scene.deploy(previous.wrapping(throwing), [earlier]);
+    scene.deploy(lenient, [odd]);
+    scene.stop(earlier);
+    await expect(propose(scene, "bad")).rejects.toMatchObject(failed);
+    await scene.pass(1000);
+    expect(texts(scene, odd)).toBe("a bad");
+    scene.heal();
+    await expectEverywhere(scene, "a");
+  }),
+);
+
+test("a rollback stops the nodes that have not passed a failed command, until the next deploy", () =>
+  inScene(new Crashing(1, faulty), async (scene) => {
+    // The module of 0.10.0 remembers its stopped nodes by name, also for later tests.
+    const group = "rolled-back";
+    const add = (text: string) => scene.run((caller) => caller.group(group).propose(text));
+    const journals = () => ids.map((id) => scene.rows(id, "journal", group).flat());
+    await add("a");
+    await expect(add("bad")).rejects.toMatchObject(failed);
+    scene.deploy(previous.wrapping(throwing), ids, group);
+    await scene.pass(20_000);
+    await expect(scene.run((caller) => caller.group(group).query())).rejects.toThrow(ApiError);
+    expect(journals()).toEqual(ids.map(() => [1, "a"]));
+
+    scene.deploy(faulty, ids, group);
+    await scene.pass(5000);
+    await add("b");
+    await scene.pass(5000);
+    expect(journals()).toEqual(ids.map(() => [1, "a", 2, "b"]));
+    expect(logged(scene, "divergence")).toEqual([]);
+  }));
+
 test("a verdict of 0.10.0 keeps its command undone on a node that was down, although today's code does not throw", () =>
   inScene(new Scene(1, previous.wrapping(throwing)), async (scene) => {
     await propose(scene, "a");
