@@ -120,8 +120,16 @@ export function recover(survivor: Survivor, now: SurvivorPosition, recorded: rea
   return answer;
 }
 
-/** Called with each configuration. Ends a restore once its node has peers again, and none waits for its vote. */
-export function noteReturnedMembers(membership: MembershipStorage, configuration: Configuration): void {
+/**
+ * Called with each configuration. Ends a restore once its node has peers again, and none waits for its vote.
+ *
+ * @param isStaged whether another restore has staged its export, and so needs the list of returning members
+ */
+export function noteReturnedMembers(
+  membership: MembershipStorage,
+  configuration: Configuration,
+  isStaged: () => boolean,
+): void {
   const isSettled =
     members(configuration).length > 1 && configuration.promoting.length === 0 && !isJoint(configuration);
   if (!isSettled || settingsOf(configuration).marks?.restoredMs === undefined) return;
@@ -129,7 +137,7 @@ export function noteReturnedMembers(membership: MembershipStorage, configuration
   const { made } = recovery;
   if (made?.restored?.awaitsMembers !== true) return;
   const restored = { ...made.restored, awaitsMembers: false };
-  membership.saveRecovery({ ...recovery, made: { ...made, restored }, returning: undefined });
+  membership.saveRecovery({ ...recovery, made: { ...made, restored }, ...(!isStaged() && { returning: undefined }) });
 }
 
 /**

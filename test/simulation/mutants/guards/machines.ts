@@ -18,11 +18,12 @@ export const guards: Readonly<Record<string, Guard>> = {
   "repeated restore loses writes": [calls, "restored.awaitsMembers === true", "false", restores, "its repetition"],
   "finished restore is never repeated": [
     "node-lifecycle",
-    "noteReturnedMembers(memberships, configuration);",
+    "noteReturnedMembers(memberships, configuration, () => snapshots.staging()?.complete === true);",
     "",
     restores,
     "restores anew",
   ],
+  "returned members end the next restore's list": ["membership/recovery", "!isStaged()", "true", restores, "whenever"],
   "second restore drops learners": [calls, "isJoint(raft.configuration)", "false", restores, "at once"],
   "restore erases what came after its backup": [
     "caller/recreation",

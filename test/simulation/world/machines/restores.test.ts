@@ -113,6 +113,24 @@ test("a Worker that ends before it removes the members does not undo a later set
     await group.expectRows(["saved"], [id]);
   }));
 
+test("the members return if the Worker of a repeated restore ends, whenever that restore has begun", async () => {
+  for (let afterMs = 1000; afterMs <= 2500; afterMs += extent({ share: 50, all: 10 })) {
+    await withSaved(async (group) => {
+      await group.interruptRestore();
+      const [{ scene }, caller] = [group, group.scene.caller()];
+      await scene.pass(afterMs);
+      scene.network.rules.add(({ to, what }) => {
+        if (to === caller.actor.name && what === internalPath.members) caller.actor.alive = false;
+        return null;
+      });
+      void scene.begin(caller, (one) => one.group().$admin.restoreFrom(group.bucket.binding, "file", confirmed));
+      await scene.pass(600_000);
+      const { nodes } = await group.admin((admin) => admin.status());
+      expect([afterMs, caller.actor.alive, nodes.length]).toEqual([afterMs, false, 3]);
+    });
+  }
+});
+
 test("another export replaces the state of an interrupted restore", () =>
   withSaved(async (group) => {
     await group.interruptRestore();
