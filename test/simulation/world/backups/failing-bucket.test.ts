@@ -40,13 +40,15 @@ interface Subjects {
   findings(name: string): Promise<string>;
 }
 
-/** Fails a share of the calls, but none more than twice in a row. */
+/** Fails a share of the calls, but none more than twice in a row, and not all four attempts of one of two callers. */
 function failSometimes(bucket: FakeBucket, random: Random, share: number): void {
-  const inARow = new Map<string, number>();
+  const [inARow, failedMs] = [new Map<string, number>(), new Map<string, number[]>()];
   bucket.failure = (method, key) => {
     const call = `${method} ${key}`;
-    const failures = random.chance(share) ? ((inARow.get(call) ?? 0) + 1) % 3 : 0;
+    const recentMs = failedMs.get(call)?.filter((atMs) => Date.now() - atMs < 4000) ?? [];
+    const failures = random.chance(share) && recentMs.length < 3 ? ((inARow.get(call) ?? 0) + 1) % 3 : 0;
     inARow.set(call, failures);
+    if (failures > 0) failedMs.set(call, [...recentMs, Date.now()]);
     const when = random.pick(["before", "after"] as const);
     return failures === 0 ? undefined : { when, message: random.pick(temporaryErrors) };
   };

@@ -293,7 +293,8 @@ test.each(keepLeaders)("the cost follows the platform's bill across idle periods
         (billed(spent) - billed(before.spent)) / dollarsOf({ requests, rows, rowsRead: 0, activeMs: 0 }),
       ).toBeCloseTo(1, 1);
       expect(month.total).toBeGreaterThan(3 * plain.total);
-      await world.sleep(32 * 24 * hourMs);
+      // The counts cover a month, and after the first one the group wakes for its expiry.
+      await world.sleep(64 * 24 * hourMs);
       expect((await operator.cluster()).cost?.counts).toMatchObject({ writes: 0, awake_ms: 0 });
     },
     keepLeader,
