@@ -4,7 +4,7 @@ import { AsyncLocalStorage } from "node:async_hooks";
 import * as fc from "fast-check";
 import { expect, test, vi } from "vitest";
 import { z } from "zod";
-import { connect, key, type RaftClient, type Transaction } from "../../../src/client/index.ts";
+import { connect, key, type ListResult, type RaftClient, type Transaction } from "../../../src/client/index.ts";
 import { elsewhere } from "../../harness/elsewhere.ts";
 import { isLong } from "../../harness/extent.ts";
 import { withoutAsyncStorage } from "../../harness/without-async-storage.ts";
@@ -165,11 +165,12 @@ test.each([
 
 const letters = ["a", "b", "c", "d", "e"];
 const letter = fc.constantFrom(...letters);
+const pageOf = ({ entries, cursor }: ListResult) => ({ entries, isLast: cursor === null });
 /** Each returns what it has seen of the keys below a prefix. */
 const views = {
   get: async (prefix, name) => [await other.get(prefix + name)],
-  page: async (prefix, name) => (await raft.list({ prefix, start: prefix + name, limit: 2 })).entries,
-  reverse: async (prefix, name) => (await raft.list({ prefix, end: prefix + name, limit: 2, reverse: true })).entries,
+  page: async (prefix, name) => pageOf(await raft.list({ prefix, start: prefix + name, limit: 2 })),
+  reverse: async (prefix, name) => pageOf(await raft.list({ prefix, end: prefix + name, limit: 2, reverse: true })),
   loop: (prefix, name) => allOf(raft.list({ prefix, end: prefix + name, pageSize: 1 })),
   txn: async (prefix, name) => (await raft.txn({ success: [{ get: { key: prefix + name } }] })).results[0]?.entries,
   transaction: (prefix, name) => raft.transaction((inner) => inner.list({ prefix, start: prefix + name })),
@@ -198,10 +199,20 @@ test("a function runs again exactly if a read through the client would now retur
       };
       await inFastTime(() => raft.transaction(work));
       const now = await look();
-      expect(seen).toEqual(seen[0] === now ? [now] : [seen[0], now]);
+      // A cursor does not promise another key, so it stays right when the keys behind it are gone.
+      const isSame = [now, now.replace('"isLast":true', '"isLast":false')].includes(seen[0]!);
+      expect(seen).toEqual(isSame ? [seen[0]] : [seen[0], now]);
     },
   );
-  await fc.assert(law, { seed: 1, numRuns: isLong ? 1000 : 80 });
+  await fc.assert(law, {
+    seed: 1,
+    numRuns: isLong ? 1000 : 80,
+    examples: [
+      [["b", "c", "e"], "reverse", "e", "a", true],
+      [["a", "b"], "page", "a", "c", true],
+      [["a", "b", "c"], "page", "a", "c", false],
+    ],
+  });
 });
 
 test("a function that only reads through the client returns a state that has existed", async () => {

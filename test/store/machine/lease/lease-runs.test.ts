@@ -26,6 +26,9 @@ function storeWith(rules: number, index = { ...tinyIndex, deletedRows: 8 }): Tes
 /** Draws commands that meet the leases of earlier ones. */
 class LeaseLog {
   readonly ids: LeaseId[] = ["7"];
+  /** The keys whose own lease has got the id of an ended grant. During a large deletion, only runs keep the terms of the two apart. */
+  readonly heirs = new Set<string>();
+  private readonly granted = new Set<LeaseId>();
   private readonly random: Random;
   private revision = 1;
 
@@ -40,11 +43,15 @@ class LeaseLog {
     return this.bodies().map((body) => ({ body, idempotency: null, ...origin }));
   }
 
-  answered(result: CommandResult): void {
+  answered({ body }: Command, result: CommandResult): void {
     this.revision = result.revision;
+    if (result.status === "lease") this.granted.add(result.id);
     if (result.status === "lease") this.ids.push(result.id);
-    for (const one of result.status === "txn" ? result.txn.results : []) {
-      if (one.kind === "put" && one.lease !== "0") this.ids.push(one.lease);
+    for (const [at, one] of result.status === "txn" ? result.txn.results.entries() : []) {
+      if (one.kind !== "put" || one.lease === "0") continue;
+      this.ids.push(one.lease);
+      const asked = body.kind === "txn" ? body.success[at] : undefined;
+      if (asked?.kind === "put" && asked.ttlMs > 0 && this.granted.has(one.lease)) this.heirs.add(asked.key.toHex());
     }
   }
 
@@ -110,7 +117,7 @@ function queriesOf(log: LeaseLog, random: Random, store: TestStore): Query[] {
   ];
   return [
     { kind: "leases" },
-    { kind: "pastLeases", keys: past },
+    { kind: "pastLeases", keys: past.filter(({ key }) => !log.heirs.has(key.toHex())) },
     { kind: "hash", revision: revision() },
     { kind: "history", key: bytes(random.pick(keys)), before: 0, limit: 5, withValues: false },
     ...Array.from({ length: 3 }, () => ofLease(log.lease())).flat(),
@@ -158,7 +165,7 @@ test.each(seeds({ share: 2, all: 100 }))(
       const commands = log.next().map((command) => ({ command, timeMs }));
       const results = plain.apply(commands);
       expect(commands.flatMap((command) => store.apply([command]))).toEqual(results);
-      for (const result of results) log.answered(result);
+      for (const [at, result] of results.entries()) log.answered(commands[at]!.command, result);
       for (const query of queriesOf(log, random, plain)) expect(store.query(query)).toEqual(plain.query(query));
       const [sinceMs, soonMs] = [timeMs - random.below(20_000), timeMs + random.below(5000)];
       const factsOf = (one: TestStore) => [
