@@ -11,7 +11,7 @@ export const guards: Readonly<Record<string, Guard>> = {
   "bound of the command": [command, "costOf(before) + cost <= max", "costOf(before) <= max", model, "equal results"],
   "last end of a slice": [command, "merged.at(-1)", "merged.at(0)", scenes, "one slice"],
   "renewed lease": [command, "lease.expiresAtMs >= nowMs + windowMs", "true", scenes, "first lease"],
-  "absorbed slices": [command, "[put, ...absorbed]", "[put]", deploys, "sliding limit"],
+  "absorbed slices": [command, "[put, ...absorbed]", "[put]", deploys, "counted by a transaction"],
   "command waits for its rules": ["capabilities", 'kind: "rateLimits"', "kind: original", "capabilities", ""],
   "derived past lease": ["past-facts", "ttlMs === undefined", "true", scenes, "past revision"],
   "recorded end": ["rate-window", "Math.min(endMs, ", "Math.min(", scenes, "into a new group"],

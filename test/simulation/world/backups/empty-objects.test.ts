@@ -116,16 +116,21 @@ describe.each([
     (seed) =>
       afterLoss(seed % 2 === 0 ? "first" : "renamed", async (world) => {
         const random = new Random(seed, "calls");
+        const exportOf = (name: string) =>
+          world.admin(name, async (admin) => await (await admin.exportStream()).cancel());
         const calls = [
           (name: string) => world.add(name),
           (name: string) => world.count(name),
-          (name: string) => world.admin(name, async (admin) => await (await admin.exportStream()).cancel()),
+          exportOf,
           (name: string) => world.admin(name, (admin) => admin.create()).then(() => world.count(name)),
         ];
         for (let step = 0; step < 12; step += 1) {
           if (random.chance(0.3)) random.pick(outages)(world.r2);
-          const failure = await failureOf(random.pick(calls)(random.pick(world.names)));
-          expect(failure?.message).toMatch(/accept-empty/);
+          const [call, name] = [random.pick(calls), random.pick(world.names)];
+          const failure = await failureOf(call(name));
+          // An export does not start a state machine, so it finds none before the first other call.
+          const mayBeUnknown = world instanceof Journals && call === exportOf;
+          expect(failure?.message).toMatch(mayBeUnknown ? /accept-empty|There is no group/ : /accept-empty/);
           heal(world.r2);
           if (random.chance(0.2)) await world.deploy();
           if (random.chance(0.2)) await world.sleep(40 * dayMs).then(() => world.backUp());

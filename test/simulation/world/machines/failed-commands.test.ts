@@ -280,7 +280,8 @@ test("a verdict of 0.10.0 keeps its command undone on a node that was down, alth
   inScene(new Scene(1, previous.wrapping(throwing)), async (scene) => {
     await propose(scene, "a");
     scene.stop(followers(scene)[0]!);
-    await expect(propose(scene, "bad")).rejects.toMatchObject(failed);
+    // The peers pass on only their last skips, so the node finds the others in its log.
+    for (let count = 0; count < 40; count += 1) await expect(propose(scene, "bad")).rejects.toMatchObject(failed);
     await scene.pass(3000);
     scene.deploy(mended);
     scene.heal();

@@ -69,13 +69,17 @@ test("sweeps that name a shared row never reach apply, and let a key expire", ()
   inScene(new Scene(1, wrapped), async (scene) => {
     const fee = (text: string) => scene.run((caller) => caller.group().propose(text, { key: "monthly" }));
     const patient = (caller: Caller) => Promise.all([1, 2].map(() => caller.group("own", 30 * 3_600_000).propose("a")));
-    for (let count = 0; count < 10; count += 1) await burst(scene, 2);
     await fee("fee");
-    // The ids of a quiet isolate begin alike for eight seconds, and the row of those calls ends too soon for the next.
-    await scene.pass(9000);
+    // Results that were a day older would be deleted without sweeps.
+    await scene.pass(23 * 3_600_000);
+    for (let count = 0; count < 10; count += 1) {
+      await burst(scene, 2);
+      // The ids of a quiet isolate begin alike for eight seconds, so each burst gets its own row.
+      await scene.pass(9000);
+    }
     // These results outlive the key, so the sweeps name their row.
     await scene.run(patient);
-    await scene.pass(25 * 3_600_000);
+    await scene.pass(2 * 3_600_000);
     expect(decode(await fee("other fee"))).toBe("24");
     await scene.pass(5000);
     for (const id of ids) expect(scene.rows(id, "replicated_calls")).toHaveLength(2);

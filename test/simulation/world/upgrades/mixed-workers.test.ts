@@ -94,23 +94,30 @@ describe.each(seeds)("with seed %i", (seed) => {
   });
 });
 
-test("a call of a limit that 0.9.0 has counted by a transaction is not counted again", async () => {
-  const [released, client] = [await loadRelease("524590e7", "retry"), await loadClient("524590e7")];
-  await inProject({ nodeClass: released.KeyValueNode }, async (world) => {
-    const name = world.nameIsolate("@weur");
-    const former = fetchFrom(
-      world,
-      "@weur" as Place,
-      new Isolate(name, world.envOf(name), world.timeline, released.default),
-    );
-    const options = { max: 3, windowMs: hour, idempotencyKey: "order-1" };
-    await client.connect({ url: "http://localhost", token: "root", fetch: former }).limit("ada", options);
-    for (const id of ["n1", "n2", "n3"]) {
-      Object.assign(world.object(`default/${id}`), { nodeClass: KeyValueNode }).crash();
-    }
-    const retry = await world.ask("weur", "POST", "limits/ada?max=3&window=1h", {
-      headers: { "idempotency-key": options.idempotencyKey },
+test.each([false, true])(
+  "a call of a limit that 0.9.0 has counted by a transaction is not counted again (sliding: %s)",
+  async (sliding) => {
+    const [released, client] = [await loadRelease("524590e7", `retry-${sliding}`), await loadClient("524590e7")];
+    await inProject({ nodeClass: released.KeyValueNode }, async (world) => {
+      const name = world.nameIsolate("@weur");
+      const former = fetchFrom(
+        world,
+        "@weur" as Place,
+        new Isolate(name, world.envOf(name), world.timeline, released.default),
+      );
+      const options = { max: 3, windowMs: hour, sliding, idempotencyKey: "order-1" };
+      await client.connect({ url: "http://localhost", token: "root", fetch: former }).limit("ada", options);
+      for (const id of ["n1", "n2", "n3"]) {
+        Object.assign(world.object(`default/${id}`), { nodeClass: KeyValueNode }).crash();
+      }
+      const path = `limits/ada?max=3&window=1h&sliding=${sliding}`;
+      const retry = await world.ask("weur", "POST", path, {
+        headers: { "idempotency-key": options.idempotencyKey },
+      });
+      expect(retry.json).toMatchObject({ allowed: true, remaining: 2 });
+      for (const remaining of [1, 0]) {
+        expect((await world.ask("weur", "POST", path)).json).toMatchObject({ allowed: true, remaining });
+      }
     });
-    expect(retry.json).toMatchObject({ allowed: true, remaining: 2 });
-  });
-});
+  },
+);
