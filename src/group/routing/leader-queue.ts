@@ -12,6 +12,7 @@
 
 import { largeAnswerBytes, maxAttemptMs } from "../../node/protocol/calls.ts";
 import { maxOpenRequests } from "../../support/memory/memory.ts";
+import { transferMsPerByte } from "./retry-policy.ts";
 
 /** A call that waits, or that has an attempt open. */
 export interface QueuedCall {
@@ -132,6 +133,8 @@ export class LeaderQueue {
   served(place: QueuedCall, answerBytes: number): void {
     const nowMs = Date.now();
     const tookMs = nowMs - place.sentMs;
+    // Fewer open calls would not shorten the transfer of a large write.
+    const netMs = Math.max(0, tookMs - transferMsPerByte * place.bytes);
     const crowd = Math.max(this.open.size, place.crowd);
     const isCrowded = this.waiting.length > 0 || crowd > 1;
     this.open.delete(place);
@@ -144,13 +147,13 @@ export class LeaderQueue {
     // On a long route, a large call is that much slower without any queue.
     const hasQueued = tookMs > this.quickestMs + queuedMs && place.bytes + answerBytes < largeAnswerBytes;
     if (isCrowded && this.limit >= firstLimit && hasQueued) this.hold(held);
-    if (tookMs < this.lateMs) {
+    if (netMs < this.lateMs) {
       this.judgedMs = Math.max(this.judgedMs, place.sentMs);
       this.cuts = 0;
       // Without a queue, the limit doubles in a round.
-      const slack = Math.min(1, (this.lateMs - tookMs) / (this.lateMs - Math.min(this.quickestMs, queuedMs)));
+      const slack = Math.min(1, (this.lateMs - netMs) / (this.lateMs - Math.min(this.quickestMs, queuedMs)));
       if (this.waiting.length > 0) this.limit += Math.min(1, this.limit) * slack ** 5;
-    } else if (isCrowded && place.sentMs > this.judgedMs) this.cut(crowd, tookMs, nowMs);
+    } else if (isCrowded && place.sentMs > this.judgedMs) this.cut(crowd, netMs, nowMs);
     if (this.limit < 1) this.pause(nowMs);
   }
 

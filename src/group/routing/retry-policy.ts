@@ -38,6 +38,8 @@ const patienceFactor = 4;
  * to the load.
  */
 const longWriteBytes = 64 * 1024;
+/** How long each byte of a transfer may take. Distant nodes get about 1 MB a second. */
+export const transferMsPerByte = 0.002;
 /**
  * How long an attempt waits for a leader that was deposed. Such a node soon learns the outcome of its writes from its
  * successor, and responds. One that was also removed from the group never does.

@@ -11,14 +11,12 @@ import { askStatus } from "../../group/administration/node-status.ts";
 import { internalPath, type NodeStatus } from "../../node/protocol/calls.ts";
 import { type ChoiceRequest, disputePath } from "../../node/protocol/disputes.ts";
 import { clientOf } from "../../group/client/binding-clients.ts";
+import { transferMsPerByte } from "../../group/routing/retry-policy.ts";
 import { callOnce, explaining, persist } from "./transfer-calls.ts";
-
-/** How long a node may take for each byte of its snapshot, beyond the timeout. Distant nodes get about 1 MB a second. */
-const msPerByte = 0.002;
 
 export async function chooseNode(target: Target, chosen: string): Promise<void> {
   const { members, store } = await requireVoter(target, chosen).catch(explaining("No node was chosen."));
-  const stepMs = target.timeoutMs + msPerByte * store.bytes;
+  const stepMs = target.timeoutMs + transferMsPerByte * store.bytes;
   const replaceAll = async (): Promise<void> => {
     const others = members.map(({ id }) => id).filter((id) => id !== chosen);
     const statuses = await Promise.all(others.map((id) => patientStatusOf(target, id).catch(returning())));

@@ -10,11 +10,12 @@ useVirtualTime();
 
 const size = fc.constantFrom(100, 20_000, 60_000, 100_000, 400_000);
 const call = fc.record({ afterMs: fc.nat(300), bytes: size, isRead: fc.boolean() });
+const longestWrite = fc.record({ afterMs: fc.nat(300), bytes: fc.constant(1_000_000), isRead: fc.constant(false) });
 
 test("no call waits because earlier ones were slow only for their size and distance", async () => {
   const routes = fc.integer({ min: 10, max: 300 });
   await fc.assert(
-    fc.property(routes, fc.array(call, { minLength: 20, maxLength: 40 }), (routeMs, calls) => {
+    fc.property(routes, fc.array(fc.oneof(call, longestWrite), { minLength: 20, maxLength: 40 }), (routeMs, calls) => {
       const queue = new LeaderQueue();
       for (const { afterMs, bytes, isRead } of calls) {
         vi.advanceTimersByTime(afterMs);
