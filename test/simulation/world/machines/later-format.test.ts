@@ -62,7 +62,10 @@ test.each(cases)("nodes of a machine that %s stop at it, until the later release
     for (const id of followers) expect(texts(scene, id).join()).toMatch(/^first(?:,before)?$/);
 
     scene.deploy(present, [leader]);
-    await expect(scene.run((caller) => caller.group().query())).rejects.toThrow("Deploy that release again");
+    const query = () => scene.run((caller) => caller.group().query());
+    // Followers that restart can elect it once more. A call then waits for it in vain, until it steps down.
+    await expect(query()).rejects.toThrow(/Deploy that release again|not confirmed by a majority/);
+    await expect(query()).rejects.toThrow("Deploy that release again");
     // One node has applied the command, and could be lost.
     scene.stop(leader);
     await expect(
