@@ -10,7 +10,13 @@ const oracle = ["oracle", "seed"] as const;
 
 export const guards: Readonly<Record<string, Guard>> = {
   "command shares the caller's buffer": [given, "return new Uint8Array(given);", "return given;", ...oracle],
-  "result ends with its call": [group, "target.timeoutMs + keptLongerMs", "target.timeoutMs", ...oracle],
+  "result ends with its call": [
+    group,
+    "target.timeoutMs + keptLongerMs",
+    "target.timeoutMs",
+    "shared-results",
+    "arrives minutes",
+  ],
   "export lacks acknowledged writes": [calls, " && log.appliedIndex >= minIndex", "", ...oracle],
   "late restore among other members": [calls, " || !isAlone", "", ...oracle],
   "restore forgets the rules": [calls, "keepRules(described.rules)", "keepRules(0)", ...oracle],

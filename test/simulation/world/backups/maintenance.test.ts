@@ -74,6 +74,8 @@ test("effects wait beyond their deadline at a falling cost, and then happen once
   play(new Chat(replicated), async (chat) => {
     chat.isMailDown = true;
     for (const text of ["a", "b"]) await chat.room((room) => room.mail(text));
+    // The first attempt has failed, which begins the time for retries, and the second is open.
+    await chat.sleep(45_000);
     deployMaintenance(chat, "all");
     chat.isMailDown = false;
     const first = await chat.metered(1, () => chat.sleep(hour));

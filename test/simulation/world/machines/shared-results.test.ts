@@ -11,6 +11,19 @@ import { type Caller, decode, encode, ids, inScene, journal, nodeClassOf, Scene 
 
 const wrapped = nodeClassOf((sql) => exactlyOnce(sql, journal(sql)));
 
+const nodeClassNoting = (note: (command: Uint8Array, result: Uint8Array) => unknown) =>
+  nodeClassOf((sql) => {
+    const machine = exactlyOnce(sql, journal(sql));
+    const apply = machine.apply.bind(machine);
+    return Object.assign(machine, {
+      apply(commands: readonly CommittedCommand[]) {
+        const results = apply(commands);
+        for (const [at, { command }] of commands.entries()) note(command, results[at]!);
+        return results;
+      },
+    });
+  });
+
 const burst = (scene: Scene, count: number, text = "order"): Promise<Uint8Array[]> =>
   scene.run((caller) => Promise.all(Array.from({ length: count }, () => caller.group().propose(text))));
 
@@ -23,17 +36,7 @@ test("under drawn faults each command is applied at most once, while nodes and c
 
 test("each command of a burst gets its result again after a snapshot, and from a restored group", async () => {
   const sent = new Map<number, Uint8Array>();
-  const noting = nodeClassOf((sql) => {
-    const machine = exactlyOnce(sql, journal(sql));
-    const apply = machine.apply.bind(machine);
-    return Object.assign(machine, {
-      apply(commands: readonly CommittedCommand[]) {
-        const results = apply(commands);
-        for (const [at, { command }] of commands.entries()) sent.set(Number(decode(results[at]!.subarray(1))), command);
-        return results;
-      },
-    });
-  });
+  const noting = nodeClassNoting((command, result) => sent.set(Number(decode(result.subarray(1))), command));
   await inScene(new Scene(1, noting, { RAFT_LOG: { keepEntries: 4, maxEntries: 8 } }), async (scene) => {
     const expectRepetitions = async (group: string): Promise<void> => {
       for (const [number, envelope] of new Map(sent)) {
@@ -62,6 +65,18 @@ test("each command of a burst gets its result again after a snapshot, and from a
       await caller.group("copy").$admin.restore(file, { confirm: recoveryConfirmation });
     });
     await expectRepetitions("copy");
+  });
+});
+
+test("an attempt that arrives minutes after the timeout of its call is not applied again", async () => {
+  const sent: Uint8Array[] = [];
+  const noting = nodeClassNoting((command) => sent.push(command));
+  await inScene(new Scene(1, noting), async (scene) => {
+    await burst(scene, 1);
+    await scene.pass(4 * 60_000);
+    await burst(scene, 1);
+    await scene.run((caller) => caller.cluster.propose(caller.target(), sent[0]!, false));
+    expect(await scene.run((caller) => caller.group().query())).toEqual(encode("2"));
   });
 });
 

@@ -197,11 +197,12 @@ export const features: Readonly<Record<string, Feature>> = {
       while (!cached.has(at + round)) {
         const message = await watch.next();
         if (message?.type !== "changes") throw new Error(`the watch reports ${message?.type} instead of a change`);
-        for (const { type, entry, id } of message.changes) {
+        for (const { type, entry } of message.changes) {
           if (!isRestored) user.see(type, entry);
           if (type === "put") cached.set(entry.key, entry.text());
           else cached.delete(entry.key);
-          after = id;
+          // Unlike an id, a revision does not name its store.
+          after = `${entry.modRevision}`;
         }
       }
     };
