@@ -145,7 +145,14 @@ test("calls outlast an outage that is longer than the client's timeout", () =>
 const takeOne = async (tx: Transaction): Promise<void> =>
   await tx.putJson("stock", Number(await tx.getJson("stock")) - 1);
 
+/** A helper whose checks are async, although they wait for nothing. */
+async function checkAndPut(tx: Transaction): Promise<void> {
+  for (let check = 0; check < 20; check += 1) await Promise.resolve();
+  await tx.put("stock", "0");
+}
+
 test.each<[string, (tx: Transaction) => unknown]>([
+  ["a write after async checks", (tx) => void checkAndPut(tx)],
   ["a read in flight", (tx) => void tx.get("stock")],
   ["a list in flight", (tx) => void tx.list({ prefix: "stock" })],
   ["a write after a read", (tx) => void takeOne(tx)],
