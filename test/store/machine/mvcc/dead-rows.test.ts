@@ -79,7 +79,9 @@ test.each(seeds({ share: 4, all: 60 }))(
         expect(one.query(past)).toEqual(deleting.query(past));
       }
     });
-    expect([...byStatement.keys()].some((text) => text.startsWith("UPDATE kv_revisions SET position"))).toBe(true);
+    const hasOverwritten = [...byStatement.keys()].some((text) => text.startsWith("UPDATE kv_revisions SET position"));
+    // With steps of two rows, deletions can stay pending all the time, and no compaction is then left to writes.
+    expect(hasOverwritten || one.rows("kv_deletions") > 0).toBe(true);
     other.apply(batch.splice(0));
     expect(other.state()).toEqual(one.state());
     expect(other.machine.digest("", 1e6)).toEqual(one.machine.digest("", 1e6));
@@ -87,9 +89,12 @@ test.each(seeds({ share: 4, all: 60 }))(
       for (let step = 0; step < 100; step += 1) store.run({ kind: "timer" });
     }
     expect(status(one)).toEqual(status(deleting));
-    const positions = (store: TestStore) =>
-      ["kv_revisions", "kv_authors"].map((table) => store.sql.exec(`SELECT position FROM ${table}`).toArray());
-    expect(positions(one)).toEqual(positions(deleting));
+    // Where a run of an author begins depends on the order in which the runs before it became empty.
+    const author = "SELECT author FROM kv_authors AS a WHERE a.position <= r.position ORDER BY a.position DESC LIMIT 1";
+    const rows = (store: TestStore) =>
+      store.sql.exec(`SELECT position, ifnull((${author}), '') FROM kv_revisions AS r`).toArray();
+    expect(rows(one)).toEqual(rows(deleting));
+    expect(one.rows("kv_authors")).toBeLessThanOrEqual(deleting.rows("kv_authors"));
   },
 );
 
