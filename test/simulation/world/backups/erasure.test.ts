@@ -9,7 +9,7 @@ import assert from "node:assert/strict";
 import { expect, test } from "vitest";
 import { Random } from "../../core/random.ts";
 import { seeds } from "../../../harness/extent.ts";
-import { day, hour } from "../world.ts";
+import { day, hour, minute } from "../world.ts";
 import { type Kept, keysWith, kinds, lose, withKept } from "./kept-groups.ts";
 
 const keepDays = 4;
@@ -71,6 +71,8 @@ class Story {
       groups.delete(name);
     } else if (action === "lose" && lost.size === 0) {
       await this.pass(hour);
+      // A heartbeat on its way would tell an emptied node of its group, which then waits for a majority instead of a restore.
+      await kept.world.sleep(minute);
       lose(kept, name);
       lost.add(name);
     } else if (action === "idle") await this.pass(random.between(1, keepDays + 3) * day);
