@@ -50,6 +50,11 @@ function operatorOf(pages: ConsolePages) {
   const admin = (group?: string): RaftAdmin => new RaftAdmin(store(group));
   const call = (group: string, method = "note/hello"): Promise<Response> =>
     send(`/app/${group.replace(/(?<=\/).*/, encodeURIComponent)}/${method}`);
+  /** On a busy machine, the bucket can miss the time that a new object gives it. That refusal asks for another call. */
+  const callFirst = async (group: string, method?: string): Promise<string> => {
+    const text = await (await call(group, method)).text();
+    return text.includes("the bucket has not responded") ? await callFirst(group, method) : text;
+  };
   return {
     store,
     admin,
@@ -57,7 +62,7 @@ function operatorOf(pages: ConsolePages) {
     async create(...calls: (readonly [group: string, method?: string])[]): Promise<void> {
       const count = async (): Promise<number> => (await admin().listRegisteredGroups({ limit: 1000 })).groups.length;
       const before = await count();
-      await Promise.all(calls.map(async (one) => expect(await (await call(...one)).text()).toBe("")));
+      await Promise.all(calls.map(async (one) => expect(await callFirst(...one)).toBe("")));
       await vi.waitFor(async () => expect(await count()).toBe(before + calls.length), patience);
     },
     async setFault(group: string, nodes: readonly string[], fault: "stopped" | null): Promise<void> {
